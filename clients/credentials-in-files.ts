@@ -12,17 +12,18 @@ import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 
 type Warn = (line: string) => void;
 
-const EXPECTED = 'a URL without a password or token, because Temporal and the zone store would keep it';
+const EXPECTED =
+  'a URL without a password or token, because the URL is saved in Temporal histories and the zone store';
 
 /** What to advise instead of a credential in a URL, keyed by a pattern for the value's path in the zone file. */
 const ZONE_ALTERNATIVES: readonly (readonly [path: RegExp, alternative: string])[] = [
   [/^alerts\b/, 'put this receiver into "alertmanager.yml" of your recipe instead'],
   [/^resources\[\d+\]\.chart$/, 'log in with "helm registry login" instead'],
-  [/^resources\b/, 'put it into a Secret in a manifest, and have the chart read that instead'],
+  [/^resources\b/, 'put the credential into a Secret in a manifest, and have the chart read that Secret'],
   [/^https\b/, 'the ACME client authenticates with its account key'],
 ];
 const SERVICE_ALTERNATIVE =
-  'store it with "zonewright secret set", name it under "secrets", and read it from /run/secrets';
+  'store the credential with "zonewright secret set", list it under "secrets", and read it from /run/secrets';
 
 function refuse(
   file: string,
@@ -50,7 +51,7 @@ function notStoredYet(
   const known = new Set(findUrlCredentials(stored).map(({ value }) => value));
   for (const { path } of found.filter(({ value }) => known.has(value)))
     warn(
-      `warning: ${file}: ${path} has a credential in a URL, which histories and the zone store keep; revoke it and use a secret`,
+      `warning: ${file}: ${path} has a credential in a URL, which is already saved in Temporal histories and the zone store; revoke the credential and use a secret`,
     );
   return found.filter(({ value }) => !known.has(value));
 }
@@ -117,7 +118,11 @@ export function assertNoUrlCredentialsInServices(
  * @throws {InvalidInput} listing each boot test command that has a credential in a URL
  */
 export function withoutRecipeCredentials(recipe: Recipe, file: string): Recipe {
-  refuse(file, findUrlCredentials(recipe.test, 'test'), () => 'download it under "files" instead');
+  refuse(
+    file,
+    findUrlCredentials(recipe.test, 'test'),
+    () => 'list the URL under "files" in the recipe instead',
+  );
   const files = recipe.files.map((one) =>
     one.url === undefined ? one : { ...one, url: withoutCredentials(one.url) },
   );

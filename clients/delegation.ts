@@ -19,7 +19,7 @@ export async function dnsDelegationIssues(
   const wanted = await nameServersIn(aws.route53, Id);
   const resolved = await nameServersOf(domain, dns?.resolvers);
   if (resolved.join() === wanted.join()) return [];
-  const expected = `NS records of "${domain}" in its parent domain that name ${wanted.join(', ')}`;
+  const expected = `NS records of "${domain}" in its parent domain that point at ${wanted.join(', ')}`;
   return [{ path: 'delegation of environment.domain', value: resolved, expected }];
 }
 

@@ -18,13 +18,13 @@ export function withImpliedKeeper(
   if (!hosts.includes('aws') || hosts.includes('keeper')) return hosts;
   if (context.temporal.fromMachines !== undefined) {
     noteDeprecated(
-      '"--host aws" also hosts "keeper" while the context has "temporal.fromMachines": add "keeper" to --host, or run a worker for it',
+      '"--host aws" also runs the "keeper" role because the context sets "temporal.fromMachines": add "keeper" to --host, or run a worker for it',
     );
     return [...hosts, 'keeper'];
   }
   if (hosts.includes('workflows') && hosts.includes('pki'))
     noteDeprecated(
-      '"--host workflows,aws,pki" no longer covers every task queue: no operation can lock a zone unless a worker hosts "keeper"',
+      '"--host workflows,aws,pki" no longer covers every task queue: no operation can lock a zone unless a Temporal worker runs the "keeper" role',
     );
   return hosts;
 }

@@ -111,7 +111,11 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerOptions = {}): 
     ended.signal,
   );
   void syncHostGroups(access, ended.signal, (error) =>
-    writeLog({ level: 'WARN', message: "cannot write the services' host groups", error: reasonOf(error) }),
+    writeLog({
+      level: 'WARN',
+      message: "cannot update the services' host lists in the discovery etcd",
+      error: reasonOf(error),
+    }),
   );
   process.once('SIGTERM', () => exitOnceStopped(worker));
   await worker.run();

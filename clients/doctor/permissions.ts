@@ -87,7 +87,7 @@ async function refusedRole(
   const role = onWorker ? undefined : await readableRole(aws, arn.split('/').at(-1) ?? '');
   if (/"(AWS|Federated)"\s*:/.test(decodeURIComponent(role?.AssumeRolePolicyDocument ?? ''))) {
     skip(
-      `no dry runs, because you may not assume ${arn}: run "zonewright doctor --host ${host}" on that worker's machine`,
+      `skipped the dry runs, because you may not assume ${arn}: run "zonewright doctor --host ${host}" on that worker's machine`,
     );
     return [];
   }

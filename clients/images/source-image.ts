@@ -100,7 +100,7 @@ export async function findZoneImage(
   );
   if (lacking.length === 0) return image;
   return {
-    expected: `an image with the agent "${lacking.join('", "')}": ${id} was baked by another release, or for zones that do not need that agent`,
+    expected: `an image with the agent "${lacking.join('", "')}": ${id} was baked by another zonewright version, or for zones that do not need that agent`,
   };
 }
 
@@ -140,7 +140,7 @@ function unmetRequirement(
 
 async function notFoundHint(aws: Ec2, wanted: string): Promise<string> {
   const expected =
-    'an image that exists in this region, by id, by name for one of this account, or as owner/name';
+    'an image that exists in this region: an AMI id, the name of an image that this account owns, or owner/name';
   if (/^ami-/.test(wanted) || OWNER_AND_NAME.test(wanted)) return expected;
   const others = await imagesOf(aws, { Filters: [{ Name: 'name', Values: [wanted] }] });
   const owners = [...new Set(others.map(({ OwnerId = '' }) => OwnerId))].slice(0, 3);

@@ -20,7 +20,7 @@ export class CertificateMetrics {
   });
   readonly #warning = new Gauge({
     name: 'zonewright_certificate_warning_timestamp_seconds',
-    help: 'When the first-expiring certificate of this kind has a sixth of its lifetime left, or 90 days if that is less',
+    help: 'When to start warning about the next certificate of this kind to expire: a sixth of its lifetime before expiry, at most 90 days',
     labelNames: ['zone', 'kind'],
     registers: [this.registry],
   });

@@ -126,7 +126,7 @@ function checkReusable(path: string, settings: ProjectSettings, options: Project
   throw new ClientError(
     EXIT.refused,
     `Cannot create context "${settings.name}": "${path}" already exists with other settings`,
-    { expectation: `another --name, or the values that it has: ${values.join(', ')}` },
+    { expectation: `another --name, or the values of the existing context: ${values.join(', ')}` },
   );
 }
 

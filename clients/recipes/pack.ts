@@ -243,7 +243,7 @@ async function mustHaveZoneUnits(
     .filter((unit) => unit !== 'containerd.service');
   const missing = [...servers, ...agents].filter((unit) => !own.includes(unit) && !script.includes(unit));
   if (missing.length === 0) return;
-  const expected = `also ${missing.join(', ')}, which machines of this release start when they join. Use the recipe "builtin:zone", or keep only your additions in a recipe with "extends: builtin:zone"`;
+  const expected = `the list to include ${missing.join(', ')}, which machines start when they join a zone. Use the recipe "builtin:zone", or keep only your additions in a recipe with "extends: builtin:zone"`;
   const value = `${own.filter((name) => name.endsWith('.service')).length} units`;
   throw new InvalidInput(file, [{ path: 'units', value, expected }]);
 }

@@ -42,7 +42,9 @@ function planText(found: AdoptionPlan): string {
     ...findingsTable('partly created', halfMade),
     ...findingsTable('in the manifest but missing in AWS', missing),
     ...straysText(strays, removes),
-    watch === null ? 'the zone was not watched' : `watch to restore: ${watchRulesText(watch)}`,
+    watch === null
+      ? 'no watch to restore: automatic machine replacement was off'
+      : `watch to restore: ${watchRulesText(watch)}`,
     ...schedules.map(
       ({ id, type, everyMs, paused }) =>
         `schedule to restore: ${id} (${type} every ${formatDuration(everyMs)}${paused ? ', paused' : ''})`,

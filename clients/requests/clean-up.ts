@@ -22,7 +22,7 @@ export function prepareCleanUp(
 }
 
 const KEEP_REASONS: Readonly<Record<string, string>> = {
-  kept: 'a user chose to keep its resources',
+  kept: 'a user chose to keep its resources instead of rolling back',
   unknown: 'it may still be running, so its resources are not removed',
 };
 
@@ -37,6 +37,6 @@ function cleanedText({ cutOff, left, removed }: OperationResult<'CleanUp'>): str
   if (removed > 0) lines.push(`removed: ${removed}`);
   for (const { kind, id, operation = '', because } of left)
     lines.push(`left by ${operation}: ${kind} ${id}${because === undefined ? '' : ` (${because})`}`);
-  if (left.length === 0) lines.push('These operations left no other resources');
+  if (left.length === 0) lines.push('There are no leftover resources to remove');
   return lines.join('\n');
 }

@@ -27,14 +27,14 @@ export const destructionImpactLines = (
 function clusterLines(made: ClusterResources | undefined): string[] {
   if (made === undefined)
     return [
-      "the cluster's load balancers and volumes are unknown: they remain in the account unless the zone responds during the operation",
+      "the cluster's load balancers and volumes are unknown: they remain in the account unless the zone's Temporal worker responds during the operation",
     ];
   const { loadBalancers, volumes, kept } = made;
   return [
     ...(loadBalancers === 0 ? [] : [`deletes the ${loadBalancers} load balancers that its cluster created`]),
     ...(volumes === 0
       ? []
-      : [`deletes those of its cluster's ${volumes} volumes that are declared recreatable`]),
+      : [`its cluster created ${volumes} volumes; only those declared recreatable are deleted`]),
     ...(kept === undefined ? [] : [`leaves volumes in the account: ${kept}`]),
   ];
 }

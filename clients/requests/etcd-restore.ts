@@ -68,7 +68,7 @@ async function servicesLines(
   const same = all.filter((name) => !changed.includes(name));
   return [
     `services  changed since the backup, will be reverted or removed: ${changed.join(', ') || 'none'}`,
-    `          unchanged: ${same.join(', ') || 'none'}; pods of services removed since the backup will return`,
+    `          unchanged: ${same.join(', ') || 'none'}\n          if a service was removed after the backup, the restore starts its pods again`,
   ];
 }
 
@@ -88,13 +88,13 @@ function planText(
     `first     take and prove a safety backup of the current state`,
     `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
     `replaces  ${old.machine} (${old.instanceId}): stopped, restarted on rollback, removed at the end`,
-    `stops     the zone's API, from then until ${machine.name} responds; pods that are not in the backup are terminated`,
+    `stops     the zone's API, from when ${old.machine} stops until ${machine.name} responds; pods that are not in the backup are terminated`,
     `cannot be undone once the zone is healthy again: ${old.machine} is deleted, and later writes exist only in the safety backup`,
   ].join('\n');
 }
 
 const restoredText = ({ zone, backup, director, safety, revision }: OperationResult<'EtcdRestore'>): string =>
   [
-    `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} is ${director.instanceId}`,
+    `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} runs on instance ${director.instanceId}`,
     ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),
   ].join('\n');

@@ -107,9 +107,13 @@ async function chooseImage(
   const isAmi = /^ami-[0-9a-f]+$/.test(image);
   const release = isAmi ? await releaseOfImage(aws, image) : undefined;
   if (release !== undefined && isOlderRelease(release, RELEASE))
-    throw new ClientError(EXIT.usage, `Cannot migrate to image "${image}": zonewright ${release} baked it`, {
-      expectation: `an image of ${RELEASE}, or a recipe`,
-    });
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot migrate to image "${image}": it was baked by the older zonewright ${release}`,
+      {
+        expectation: `an image baked by zonewright ${RELEASE}, or a recipe`,
+      },
+    );
   const read = isAmi
     ? { spec: { ...spec, image: { id: image } } }
     : { spec: { ...spec, image: { recipe: image } }, recipeFolder: resolve(recipeFolderOf(image)) };
@@ -169,7 +173,7 @@ function changeLines(
   { oldKeeper }: Findings,
 ): string[] {
   const lines: string[] = [];
-  if (oldKeeper) lines.push("replace the zone's lock manager (ZoneKeeper), which 0.1.0 started");
+  if (oldKeeper) lines.push("replace the zone's lock manager (ZoneKeeper), which zonewright 0.1.0 started");
   if (authorities.length > 0)
     lines.push(`create certificate authorities: ${authorities.map(({ step }) => step).join(', ')}`);
   for (const id of wanted.schedules)
@@ -185,13 +189,13 @@ function changeLines(
   if (imageId !== wanted.imageId)
     lines.push(
       `new image of the zone: ${wanted.imageId}; it was ${imageId}`,
-      '  directors and workers keep running; the next "zonewright zone update" replaces them',
+      '  directors and worker nodes keep running; the next "zonewright zone update" replaces them',
     );
   for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
   for (const { remove, inSlot } of borders)
     lines.push(`replace ${remove.machine} (cannot be undone), ${inSlotReplacementText(remove, inSlot)}`);
   if (bootstrap)
-    lines.push('install cluster DNS, which serves the pods of new workers, and the roles of users');
+    lines.push('install cluster DNS (used by pods on new worker nodes) and the RBAC roles for users');
   if (wanted.directorsDown && borders.length > 0)
     lines.push(`The directors are down, so new borders route no requests yet. ${afterDirectorsReturn(zone)}`);
   return lines;
@@ -200,7 +204,7 @@ function changeLines(
 function operationLines(operations: readonly UnversionedOperation[]): string[] {
   if (operations.length === 0) return [];
   return [
-    '0.1.0 left these operations open. They cannot continue, and the migration revokes their zone lock.',
+    'zonewright 0.1.0 left these operations open. They cannot continue, and the migration revokes their zone lock.',
     'End each with "temporal workflow terminate --workflow-id ID" or in the Temporal UI.',
     formatTable(
       ['operation', 'type', 'then'],

@@ -49,7 +49,7 @@ export async function prepareNodeReplace(
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
     question: inSlot
-      ? `Replace ${machine} of ${manifest.domain} with a new machine in the same slot?`
+      ? `Replace ${machine} of ${manifest.domain} with a new machine that keeps its name and address?`
       : `Replace ${machine} of ${manifest.domain} with ${join.machine.name}?`,
     plan: (inSlot || plan.goesFirst
       ? [removalSection, `then, ${how}:`, joinSection]

@@ -66,7 +66,7 @@ function planText(plan: PromotePlan): string {
     ...(checked.length === 0
       ? []
       : [`Route 53 health-checks ${checked.join(' and ')}; an unhealthy zone gets no traffic`]),
-    `resolvers may cache the old records for ${seconds} s; until then, an abort restores them`,
+    `resolvers may cache the old records for ${seconds} s; aborting the operation during that time restores the old records`,
   ].join('\n');
 }
 

@@ -29,7 +29,7 @@ export async function prepareProveBackup(
     type: 'ProveBackup',
     id: `prove-${zone}-${backup}`,
     question: `Prove backup ${backup} of ${domain}?`,
-    plan: `restore ${backup} (${state}, revision ${snapshot.lastRevision}) into a scratch etcd and compare`,
+    plan: `restore ${backup} (${state}, revision ${snapshot.lastRevision}) into a scratch etcd and verify the restored data`,
     document: { zone, backup, state },
     hash: backup,
     input: { environment, zone, bucket: context.store.bucket, backup },

@@ -77,7 +77,7 @@ async function queueBehindRunningRoll(
     plan: [
       `${service}: ${spec.num_instances} instances of ${images}, once ${first.id} ${supersede ? 'is rolled back' : 'has ended'}`,
       ...displayedSpecDifferences(recorded[service]?.spec, spec).map((line) => `  ${line}`),
-      'the instances to start and stop are determined at that time',
+      'the instances to start and stop are determined when this roll begins',
     ].join('\n'),
     document: { wish: desired, after: first.id, supersede, hash },
   });
@@ -85,4 +85,4 @@ async function queueBehindRunningRoll(
 }
 
 const rolledText = ({ instances, stopped, cut }: OperationResult<'RollingServiceUpdate'>): string =>
-  `${instances} serving; ${stopped === '' ? 'none had to stop' : `${stopped} stopped`}${cut.length > 0 ? `; connections were cut at ${cut.join(', ')}` : ''}`;
+  `${instances} serving; ${stopped === '' ? 'no instance had to stop' : `${stopped} stopped`}${cut.length > 0 ? `; the drain timed out and cut open connections on ${cut.join(', ')}` : ''}`;

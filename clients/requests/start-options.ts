@@ -44,7 +44,7 @@ export const START_OPTIONS: readonly StartOption[] = [
   {
     name: 'on-failure',
     value: '<what>',
-    about: 'what to do when a step fails, instead of asking: roll-back or keep',
+    about: 'what to do when a step fails, instead of asking: roll-back, or keep the resources created so far',
     expected: `one of ${ON_FAILURE.join(', ')}`,
     input: (text) => {
       const onFailure = ON_FAILURE.find((one) => one === text);

@@ -48,7 +48,7 @@ export function updatePlanText(
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
-    ...(quotas.length === 0 ? [] : [`quotas: with these machines ${formatQuotaUsage(quotas)}`]),
+    ...(quotas.length === 0 ? [] : [`quota usage with the new machines: ${formatQuotaUsage(quotas)}`]),
     ...(services.length === 0 ? [] : [`services on drained machines: ${services.join(', ')}`]),
     ...(moves.some(({ remove }) => remove)
       ? ['cannot be undone: removed and replaced machines are terminated']

@@ -141,7 +141,7 @@ async function wantedZone(
   if (file === undefined && spec.resources !== undefined)
     throw new ClientError(
       EXIT.usage,
-      `Cannot copy zone "${zone}": its initial resources can only be found through a zone file`,
+      `Cannot copy zone "${zone}": it has "resources", whose manifests and charts can only be read from a zone file`,
       {
         expectation: '--file with the new zone',
       },
@@ -204,12 +204,12 @@ function changesText(
   return [
     services.length === 0
       ? `Services: ${zone} runs none`
-      : `Services: copied from ${zone} as they run at that time: ${services.join(', ')}`,
+      : `Services: copied from ${zone} as they run when the copy starts: ${services.join(', ')}`,
     `DNS: ${namesText(plan, environment, dnsRecords)}`,
     ...(stay.length === 0
       ? []
       : [
-          `Not moved: ${stay.join(', ')}; point them at border.${domain} once it is serving; ${zone} is not destroyed until then`,
+          `DNS names that you must move yourself: ${stay.join(', ')}; point them at border.${domain} once it is serving; ${zone} is not destroyed until then`,
         ]),
     ...(lost === undefined ? [] : [`Volumes: abandoned because of --lose-volumes: ${lost}`]),
     `Soak: ${formatDuration(soakMs)}; an abort rolls back until the destruction of ${zone} starts`,

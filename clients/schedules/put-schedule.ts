@@ -32,7 +32,10 @@ export async function putSchedule(
   const { id, type } = request;
   const startedBy: readonly string[] = operations[type].startedBy;
   if (!startedBy.includes('schedule'))
-    throw new ClientError(EXIT.refused, `Cannot schedule "${id}": only users may start ${type}`);
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot schedule "${id}": ${type} can only be started by a user, not by a schedule`,
+    );
   if (
     type === 'EtcdBackupRestore' &&
     everyMs >= DEPRECATED_BACKUP_INTERVAL_MS &&

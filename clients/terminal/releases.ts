@@ -33,5 +33,5 @@ export function releaseLines(zone: string, releases: readonly MachineRelease[]):
 function tooOld(zone: string, border: MachineRelease): string | undefined {
   const refused = border.role === 'border' ? operationsUnsupportedByBorder(border) : [];
   if (refused.length === 0) return undefined;
-  return `${border.machine} is too old for ${refused.join(', ')}: run "${migrateCommand(zone)}"`;
+  return `${border.machine} runs a zonewright version that is too old for ${refused.join(', ')}: run "${migrateCommand(zone)}"`;
 }

@@ -66,7 +66,7 @@ export async function renderInitialResources(
   );
   const bytes = rendered.reduce((sum, { secrets = '' }) => sum + Buffer.byteLength(secrets), 0);
   if (bytes <= MAX_SEALED_BYTES) return rendered;
-  const expected = `at most ${MAX_SEALED_BYTES / 2 ** 20} MiB of Secrets and other sealed objects`;
+  const expected = `at most ${MAX_SEALED_BYTES / 2 ** 20} MiB of Secrets and other objects that are stored encrypted`;
   throw new InvalidInput('the initial resources', [{ path: 'resources', value: `${bytes} bytes`, expected }]);
 }
 
@@ -143,7 +143,10 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
     total += json.length + path.length + 32;
     if (total <= MAX_RENDERED_BYTES) continue;
     const expected = `at most ${MAX_RENDERED_BYTES / 2 ** 20} MiB in one entry`;
-    throw new InvalidInput(name, [...issues, { path, value: `${total} bytes up to here`, expected }]);
+    throw new InvalidInput(name, [
+      ...issues,
+      { path, value: `${total} bytes including this object`, expected },
+    ]);
   }
   if (issues.length > 0) throw new InvalidInput(name, issues);
   return tooLargeInline;

@@ -38,7 +38,8 @@ export async function readKubernetesManifests(path: string, folder: string): Pro
   });
   const kustomization = files.find((file) => /^kustomization\.ya?ml$/.test(basename(file)));
   if (kustomization === undefined) return (await validateAll(path, reads)).flat();
-  const expected = 'manifests: write the output of "kubectl kustomize" to a file, and name that file';
+  const expected =
+    'plain manifests, not a kustomization: write the output of "kubectl kustomize" to a file, and name that file';
   throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
 }
 

@@ -32,6 +32,6 @@ export function assertZoneHostedHere(
 ): void {
   const hosted = hostedZoneNumbers(environment.zones);
   if (hosted.includes(value)) return;
-  const expected = `a zone that this account hosts, according to "environment.zones" of context "${name}": ${hosted.join(', ')}`;
+  const expected = `a zone number that is assigned to this account by "environment.zones" of context "${name}": ${hosted.join(', ')}`;
   throw new InvalidInput(file, [{ path: 'zone', value, expected }]);
 }

@@ -263,7 +263,7 @@ test('zone plan refuses unavailable instance types, availability zones and image
   });
   assert.match(
     without,
-    /image\.id: .* — expected an image with the agent "api-proxy", .*baked by another release/,
+    /image\.id: .* — expected an image with the agent "api-proxy", .*baked by another zonewright version/,
   );
   const file = zoneFile(folder, (spec) => Object.assign(spec, { zone: 7 }));
   await writeManifest('zone07', IMAGE, 'active');
@@ -291,7 +291,7 @@ test('a zone file without a zone number gets the first free number that this acc
   assert.equal(even.code, 2);
   assert.match(
     even.stderr,
-    /zone: 4 — expected a zone that this account hosts, .*: 1, 3, 5, 7, 9, 11, 13, 15/,
+    /zone: 4 — expected a zone number that is assigned to this account by .*: 1, 3, 5, 7, 9, 11, 13, 15/,
   );
 });
 
@@ -646,7 +646,8 @@ const imageWithKubernetes = (version: string) =>
 test("an image or recipe whose Kubernetes version differs from the zone file's is refused", async (t) => {
   const { run, file, unbaked, plan } = await updatable(t);
   const image = { id: await imageWithKubernetes('1.37') };
-  const expected = 'expected an image with Kubernetes 1.36, to match "kubernetes.version": this one has 1.37';
+  const expected =
+    'expected an image with Kubernetes 1.36, to match "kubernetes.version": this image has 1.37';
   const recipe = unbaked({
     test: { commands: [{ run: 'kubelet --version', expect: 'Kubernetes v1.37.1' }] },
   });
@@ -727,7 +728,7 @@ test('the plan of an update has quotas, costs and the services that are drained'
   await put(servicesRecordKey(zone), { ...emptyServicesRecord(zone, createdAt, createdAt), services });
   const larger = { workers: [{ instanceType: 'm6i.large', count: 2 }] };
   const { stdout, stderr } = await plan(larger);
-  assert.match(stdout, /^quotas: with these machines vCPUs of .* \d+ of \d+/m, stderr);
+  assert.match(stdout, /^quota usage with the new machines: vCPUs of .* \d+ of \d+/m, stderr);
   assert.match(stdout, /^services on drained machines: web$/m);
   const { costs, quotas, services: drained } = JSON.parse((await plan(larger, '--json')).stdout);
   assert.ok(costs.after.monthly > costs.before.monthly);

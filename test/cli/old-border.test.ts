@@ -120,7 +120,10 @@ test('zone show and zone health name the release and the fix', async (t) => {
   const { stdout } = await run(t, 'zone', 'show', 'zone03');
   assert.match(stdout, new RegExp(`^border-0 +0\\.1\\.0 +${imageId} +85 +not recorded$`, 'm'));
   assert.match(stdout, /^worker-0, worker-1 +0\.1\.0 /m);
-  assert.match(stdout, /^border-0 is too old for .*EtcdRestore: run "zonewright migrate zone03"$/m);
+  assert.match(
+    stdout,
+    /^border-0 runs a zonewright version that is too old for .*EtcdRestore: run "zonewright migrate zone03"$/m,
+  );
   const { releases } = JSON.parse(
     (await run(t, 'zone', 'show', 'zone03', '--json')).stdout,
   ) as Documents['zone/1'];

@@ -66,7 +66,7 @@ decisionTable({ type: 'ApplyServices', world, input: { services } }, [
     when: 'its plan changes a service that it has not locked',
     input: { changes: ['api'] },
     then: 'Conflict',
-    message: /Cannot change web: the request covers only api/,
+    message: /Cannot change web: the operation has locked only api/,
     changes: [],
   },
   {

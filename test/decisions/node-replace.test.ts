@@ -114,7 +114,7 @@ decisionTable({ type: 'NodeReplace', world: slots, input: director }, [
     gone: OLD_MACHINE,
     answers: { 'instance.create': fails('MachineFailed') },
     asks: { 'failure-1': 'roll-back' },
-    message: /its address and its data are kept for the next one, and that is not undone/,
+    message: /its address and its data are kept for its replacement, and that is not undone/,
   },
   {
     // The old machine is gone, so rolling back the new one would leave the slot empty.

@@ -177,7 +177,7 @@ suite('contexts and policies', () => {
     assert.deepEqual(withImpliedKeeper(['pki'], old), ['pki']);
     assert.deepEqual(withImpliedKeeper(['aws'], current), ['aws']);
     assert.deepEqual(withImpliedKeeper(['workflows', 'aws', 'pki'], current), ['workflows', 'aws', 'pki']);
-    assert.match(stderr(), /unless a worker hosts "keeper"/);
+    assert.match(stderr(), /unless a Temporal worker runs the "keeper" role/);
   });
 
   test("links use the Slack policy's temporalUi, unless the context has a UI", (t) => {
@@ -287,7 +287,7 @@ suite('services.yml', () => {
       stderr(),
       /"docker_options" of container "app" in service "worker" has no effect: use "environment" for -e\n/,
     );
-    assert.match(stderr(), /service "worker" does not get the name worker\.zone\.local/);
+    assert.match(stderr(), /service "worker" does not get the DNS name worker\.zone\.local/);
     assert.match(stderr(), /service "idle" has neither containers nor a port, and is ignored/);
   });
 

@@ -58,7 +58,7 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     const record = { format: 1, zone: 'zone03', zoneCreatedAt: CREATED, updatedAt: CREATED };
     await put(servicesRecordKey('zone03'), { ...record, services: { db: at('11:00'), web: at('13:00') } });
     const { plan } = await prepare('1a2b3c4d');
-    assert.match(plan, /^services +changed since the backup, .* or removed: web\n +unchanged: db;/m);
+    assert.match(plan, /^services +changed since the backup, .* or removed: web\n +unchanged: db$/m);
     assert.match(plan, /^cannot be undone once the zone is healthy again: director-0 is deleted/m);
     await put(servicesRecordKey('zone03'), 'damaged');
     assert.match((await prepare('1a2b3c4d')).plan, /^services +unknown/m);

@@ -91,7 +91,7 @@ test('a request that is delivered twice starts one operation', async () => {
 test('only schedulable operations can be scheduled, and the schedule passes valid input', async () => {
   await assert.rejects(
     putSchedule(client, remove('remove-5'), 3_600_000, {}),
-    refused(/only users may start NodeRemove/),
+    refused(/NodeRemove can only be started by a user/),
   );
   await assert.rejects(
     putSchedule(client, prove('prove-3'), 60_000, {}),

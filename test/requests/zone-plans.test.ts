@@ -81,7 +81,7 @@ test('an upgrade with --image copies the old zone under the first free number', 
     image: { id: cloud.front.sourceImageId },
   });
   assert.notEqual(input.spec.zone, 3);
-  assert.match(plan, /^Services: copied from zone03 as they run at that time: web$/m);
+  assert.match(plan, /^Services: copied from zone03 as they run when the copy starts: web$/m);
   assert.match(plan, /^DNS: no record is moved: .* are hosted elsewhere, .* may point at zone03$/m);
 });
 
@@ -112,7 +112,10 @@ test('an upgrade names the records that it does not move', async () => {
   await writeZone({}, HostedZoneId);
   const { plan } = await upgrade();
   assert.match(plan, /^DNS: \*\.prod\.example\.com will point at zone\d\d instead of zone03$/m);
-  assert.match(plan, /^Not moved: shop\.prod\.example\.com; point them at border\.zone\d\d\.prod/m);
+  assert.match(
+    plan,
+    /^DNS names that you must move yourself: shop\.prod\.example\.com; point them at border\.zone\d\d\.prod/m,
+  );
 });
 
 test('an upgrade plan lists abandoned volumes and the impact of destroying the old zone, and has a diagram', async () => {
@@ -129,7 +132,10 @@ test('a destroy plan lists the stopped services, and which cluster-created resou
   await writeZone();
   const { plan } = await prepareDestroyZone(sourcesWith(SOME), 'zone03');
   assert.match(plan, /^stops services: web$/m);
-  assert.match(plan, /^deletes the 2 load balancers .*\n.* 3 volumes that are declared recreatable$/m);
+  assert.match(
+    plan,
+    /^deletes the 2 load balancers .*\n.* 3 volumes; only those declared recreatable are deleted$/m,
+  );
   assert.match(plan, /^leaves volumes in the account: pv-1 of default\/db$/m);
 });
 

@@ -111,7 +111,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
           options,
         })
       ).result(),
-      (error) => failureOf(error, 'Conflict', /3 instances of version .* run already/),
+      (error) => failureOf(error, 'Conflict', /3 instances of version .* are already running/),
     );
   });
 
@@ -183,7 +183,10 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     const handle = await roll('frozen', 'web:2');
     await untilStep(handle, 'withdraw');
     lab.zone.silent.add('frozen');
-    assert.match(await eventually(() => lostRegistrationsText(handle)), /changes are paused|^paused: /);
+    assert.match(
+      await eventually(() => lostRegistrationsText(handle)),
+      /cannot be changed while it has no registered instance|^paused: /,
+    );
     const before = lab.zone.routed('frozen');
     await sleep(1_000);
     assert.deepEqual(lab.zone.routed('frozen'), before);

@@ -43,7 +43,7 @@ export async function runProof(
   const folder = backupFolder(zone, backup);
   const input = { bucket, folder, backup, operation: operation.id };
   const proof = await operation.waitFor['etcd.prove'](input, {
-    what: 'the backup to be restored into a scratch etcd and compared',
+    what: 'the backup to be restored into a scratch etcd and verified',
     giveUpMs: limitMs,
     attemptMs: limitMs,
     progressMs: Math.min(limitMs / 2, 15 * MINUTE),
@@ -55,7 +55,7 @@ export async function runProof(
     return { ...proof, verdict: 'partly proven' };
   if (proof.verdict !== 'not proven') return proof;
   throw ApplicationFailure.nonRetryable(
-    `Backup "${backup}" is not proven: ${failedChecksText(proof.checks) || 'nothing could be compared'}`,
+    `Backup "${backup}" is not proven: ${failedChecksText(proof.checks) || 'none of the checks of the restored data could run'}`,
     'GateFailed',
     { checks: proof.checks },
   );

@@ -110,7 +110,7 @@ async function register(
   if (instanceIds.length > 0)
     await operation.mutate['instances.reboot'](
       { instanceIds },
-      'rebooting the workers that joined since the backup, so that they register',
+      'rebooting the worker nodes that joined since the backup, so that they register',
     );
   const hosts = unknown
     .filter(({ instanceId }) => isExternalHostId(instanceId))

@@ -103,7 +103,7 @@ async function drainUntil(
       what: waitText(machine, known.blocked),
       giveUpMs: left,
       zone,
-      then: 'you are asked to wait, skip the budgets, terminate the machine, or abort',
+      then: 'you are asked to wait, ignore the disruption budgets, terminate the machine, or abort',
       summary: `draining ${machine}`,
     };
     const status = await orLate(

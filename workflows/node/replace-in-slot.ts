@@ -58,7 +58,7 @@ export async function replaceMachineInPlace(
   const manifest = createManifestEditor(operation, place, join.steps);
   await manifest.hold();
   await checkQuorumIfDirector(operation, remove, found);
-  const stays = `the old machine of ${machine} is deleted, ${describeInheritedResources(remove)} are kept for the next one`;
+  const stays = `the old machine of ${machine} is deleted, ${describeInheritedResources(remove)} are kept for its replacement`;
   await operation.passCommitPoint(stays, async () => {
     if (role === 'border') await removeBorderFromTraffic(operation, manifest, place, found.alive);
     await deleteResources(

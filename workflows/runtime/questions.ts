@@ -93,7 +93,7 @@ export async function askAboutFailedUndos(
     {
       id: status.nextQuestionId(),
       text: truncateMiddle(
-        `Cannot undo ${steps}: ${reasons}. Try again, wait an hour for it, or leave it?`,
+        `Cannot undo ${steps}: ${reasons}. Try again, wait up to an hour for a Temporal worker, or leave the resources in place?`,
         LONGEST_QUESTION,
       ),
       choices: ['retry', 'wait', 'leave'],

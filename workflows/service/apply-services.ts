@@ -126,7 +126,7 @@ function checkLockScope(outline: ApplyOutline, { changes, prune }: Input): void 
   const others = changedServices(outline, prune).filter((service) => changes?.includes(service) === false);
   if (others.length === 0) return;
   throw ApplicationFailure.nonRetryable(
-    `Cannot change ${others.join(', ')}: the request covers only ${changes?.join(', ')}; review the plan again`,
+    `Cannot change ${others.join(', ')}: the operation has locked only ${changes?.join(', ')}; review the plan again`,
     'Conflict',
   );
 }

@@ -38,7 +38,7 @@ export const waitUntilRoutesUnfrozen = (
     {
       ...serviceWaitOptions(
         target,
-        `an instance of ${target.service} to register: changes are paused while none is registered`,
+        `an instance of ${target.service} to register: the service cannot be changed while it has no registered instance`,
       ),
       giveUpMs: DAY,
       summary: `checking that ${target.service} has registered instances`,

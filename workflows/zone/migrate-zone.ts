@@ -35,7 +35,7 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
     const manifest = createManifestEditor(operation, input, plan.authorities);
     await manifest.hold();
     await applyPlan(operation, plan.authorities, { ledger: manifest });
-    await operation.passCommitPoint('the zone has the settings of this release', async () => {
+    await operation.passCommitPoint('the zone's settings are migrated to the new zonewright version', async () => {
       await manifest.written();
       for (const id of schedules)
         await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);

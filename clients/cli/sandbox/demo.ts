@@ -184,7 +184,7 @@ export function closingHints(
     [
       userContext !== 'sandbox',
       'export ZONEWRIGHT_CONTEXT=sandbox',
-      `first: your context is "${userContext}"`,
+      `run this first, because your current context is "${userContext}"`,
     ],
     [hasService, `curl http://${border}/${DEMO_SERVICE}`, 'call the service'],
     [hasService && allowsSsh, commandLine(['service', 'logs', zone, DEMO_SERVICE]), 'read its logs'],

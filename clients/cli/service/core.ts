@@ -11,7 +11,7 @@ export async function printCoreServices(output: Output, name: string): Promise<v
   if (facts === undefined)
     throw new ClientError(
       EXIT.refused,
-      `Cannot list the built-in services of "${zone}": an earlier release created the zone`,
+      `Cannot list the built-in services of "${zone}": an older zonewright version created the zone and did not record its settings`,
     );
   const services = coreServices(spec, facts);
   const texts = services.map((one) => `# ${one.description}\n${stringify({ [one.service]: one.spec })}`);

@@ -56,7 +56,7 @@ export function routesText(domain: string, state: DiscoveryState): string {
       Object.entries(certificates).map(([host, one]) => `${host}  ${certificateText(one)}`),
     ),
     ...list(
-      'routes frozen because all registrations were lost:',
+      'frozen services (no instance is registered, so routers keep the last known ones):',
       frozen.map((service) => service),
     ),
     ...list(
@@ -81,6 +81,6 @@ function certificateText({ notAfter, error, retryAt }: PublicCertificate): strin
 function routerText(report: RouterReport | null): string {
   if (report === null) return 'not reporting';
   const { revision, drained, at, error } = report;
-  const old = drained < revision ? `, still serving connections with revision ${drained}` : '';
+  const old = drained < revision ? `, older connections still use revision ${drained}` : '';
   return `revision ${revision}${old}, ${at.slice(11, 19)} UTC${error === undefined ? '' : `: ${error}`}`;
 }

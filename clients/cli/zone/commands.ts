@@ -99,10 +99,13 @@ export function addZoneCommands(program: CliCommand): void {
       .argument('<zone>', 'zone name')
       .option(
         '--share <percent>',
-        'percentage of DNS traffic to send to this zone; the rest stays with the promoted zone',
+        'percentage of DNS traffic to send to this zone; the rest stays with the zone that receives it now',
         parsePercent,
       )
-      .option('--withdraw', 'delete the DNS records instead, e.g. before destroying the promoted zone')
+      .option(
+        '--withdraw',
+        'delete the DNS records instead, e.g. before destroying the zone that they point at',
+      )
       .description("point the environment's DNS records at a zone")
       .example('zone promote zone04 --share 10', 'Send 10% of the traffic to zone04')
       .example('zone promote zone04', 'Send all traffic to zone04'),
@@ -114,7 +117,7 @@ export function addZoneCommands(program: CliCommand): void {
     zone
       .command('wipe')
       .argument('<zone>', 'zone name')
-      .description('delete all resources tagged with a zone whose manifest is lost')
+      .description('delete a zone whose manifest is lost, finding its AWS resources by their tags')
       .example('zone wipe zone03 --plan', 'List what would be deleted'),
     async (sources, name: string) =>
       (await import('../../requests/wipe-zone.ts')).prepareWipeZone(sources, name),

@@ -14,7 +14,7 @@ export function addMigrateCommand(program: CliCommand): void {
       )
       .option(
         '--directors-down',
-        'do not wait for the directors (default: only if most of them are not running)',
+        'migrate without waiting for the directors (automatic if most directors are not running)',
       )
       .description("update a zone's CAs, schedules and borders after upgrading zonewright")
       .example('migrate zone03 --plan', 'Preview the migration'),
