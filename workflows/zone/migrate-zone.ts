@@ -35,15 +35,18 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
     const manifest = createManifestEditor(operation, input, plan.authorities);
     await manifest.hold();
     await applyPlan(operation, plan.authorities, { ledger: manifest });
-    await operation.passCommitPoint('the zone's settings are migrated to the new zonewright version', async () => {
-      await manifest.written();
-      for (const id of schedules)
-        await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);
-      await manifest.migrate({ imageId, temporal });
-      for (const rules of plan.rules)
-        await updateResource(operation, manifest, rules, `updating security group ${rules.owner.role}`);
-      for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
-    });
+    await operation.passCommitPoint(
+      "the zone's settings are migrated to the new zonewright version",
+      async () => {
+        await manifest.written();
+        for (const id of schedules)
+          await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);
+        await manifest.migrate({ imageId, temporal });
+        for (const rules of plan.rules)
+          await updateResource(operation, manifest, rules, `updating security group ${rules.owner.role}`);
+        for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
+      },
+    );
     for (const border of plan.borders)
       await replaceMachineInPlace(
         operation,
