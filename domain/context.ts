@@ -73,10 +73,10 @@ export const contextSchema = z.strictObject({
     .superRefine(({ address, tls, apiKeyFile, plaintext }, context) => {
       const expected = (message: string) => context.addIssue({ code: 'custom', path: ['tls'], message });
       if (tls === undefined && apiKeyFile !== undefined)
-        expected('"{}" at least: an API key is never sent without TLS');
+        expected('TLS settings ("{}" for the defaults): an API key is never sent without TLS');
       else if (tls === undefined && plaintext !== true && !LOOPBACK.test(address))
         expected(
-          '"{}" at least: access to Temporal gives full control of the zones. On a private network, "temporal.plaintext: true" allows connecting without TLS',
+          'TLS settings ("{}" for the defaults): access to Temporal gives full control of the zones. On a private network, "temporal.plaintext: true" allows connecting without TLS',
         );
     })
     .meta({ description: 'How to connect to Temporal.' }),
@@ -116,7 +116,7 @@ export const contextSchema = z.strictObject({
         .exactOptional()
         .meta({
           description:
-            'The ARN of the IAM role that each worker assumes, by worker: aws, pki, keeper or zone-proxy. Default: a worker uses the credentials that it was started with, such as its instance profile.',
+            'The ARN of the IAM role that each Temporal worker process assumes, keyed by its name: aws, pki, keeper or zone-proxy. Default: a worker uses the credentials that it was started with, such as its instance profile.',
         }),
       endpoint: webUrl('https://aws.example.com').exactOptional().meta({
         description: "One URL for all AWS services, as the sandbox needs. Default: AWS's regional endpoints.",
@@ -163,7 +163,7 @@ export const contextSchema = z.strictObject({
     .meta({ description: 'The environment: a group of zones that share a DNS domain.' }),
   people: accessUsersSchema.exactOptional().meta({
     description:
-      'The users who can get kubectl or SSH access to zones, by name. Only the context of the "pki" worker, which signs their certificates, counts. Default: none.',
+      'The users who can get kubectl or SSH access to zones, by name. This key takes effect only in the context of the "pki" Temporal worker, which signs their certificates. Default: none.',
   }),
   sourceImage: z.string().min(3).exactOptional().meta({
     description:

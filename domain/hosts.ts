@@ -5,10 +5,12 @@ import { privateCidrSchema, httpProxySchema, patternSchema } from './zone/spec/f
 export const hostsSchema = z
   .strictObject({
     cidr: privateCidrSchema(8, 32, '192.168.10.0/24').meta({
-      description: 'Private CIDR block of the hosts. It gets the same security group access as worker nodes.',
+      description:
+        'Private CIDR block of the non-EC2 machines. The security groups admit traffic from it as they do from worker nodes.',
     }),
     proxy: httpProxySchema.optional().meta({
-      description: 'HTTP proxy that hosts use to download packages and container images. Default: none.',
+      description:
+        'HTTP proxy that the non-EC2 machines use to download packages and container images. Default: none.',
     }),
     packages: z
       .array(patternSchema(/^[a-z0-9][a-z0-9+.-]+$/, 'the name of a Debian package'))
@@ -31,7 +33,7 @@ export const isExternalHostId = (id = ''): boolean =>
 export const HOST_PLACEHOLDERS = { instanceType: 'host', availabilityZone: 'outside' } as const;
 
 export const hostSchema = z.strictObject({
-  id: z.string().refine(isExternalHostId, { error: 'the id of a host' }),
+  id: z.string().refine(isExternalHostId, { error: 'the id of a non-EC2 host' }),
   address: z.ipv4('an IPv4 address'),
   /** The route target through which the VPC reaches the host and its pods. */
   via: patternSchema(

@@ -27,7 +27,7 @@ const common = z.strictObject({
   bucket: z.string().min(3),
   storePrefix: z
     .string()
-    .regex(/^$|\/$/, 'nothing, or a prefix that ends with a slash')
+    .regex(/^$|\/$/, 'an empty string, or a prefix that ends with a slash')
     .default(''),
   disks: z.array(z.enum(DISK_DIRECTORIES)).optional(),
   /** For a host outside EC2: the values that an instance would read from instance metadata. */

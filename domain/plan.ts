@@ -135,7 +135,7 @@ export function dependencyLayers(
         'GateFailed',
         missing
           ? `Cannot order the plan: step "${first?.step}" needs unknown step "${missing}"`
-          : `Cannot order the plan: ${rest.map((step) => `"${step.step}"`).join(', ')} need each other`,
+          : `Cannot order the plan: ${rest.map((step) => `"${step.step}"`).join(', ')} have a circular dependency`,
       );
     }
     for (const step of ready) done.add(step.step);

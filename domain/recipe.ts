@@ -4,7 +4,7 @@ import { httpProxySchema, supportedKubernetesVersion, patternSchema } from './zo
 
 const absolutePath = patternSchema(
   /^\/(?!.*\/\.{1,2}(\/|$))(?!.*\/\/).*[^/]$/,
-  'an absolute path without "..", "//" or a last slash',
+  'an absolute path without "..", "//" or a trailing slash',
 );
 
 const folderPath = patternSchema(
@@ -44,11 +44,11 @@ const fileSchema = z
     sha256: patternSchema(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
       .optional()
       .meta({ description: 'The SHA-256 of the file at "url", in lower-case hexadecimal.' }),
-    tool: patternSchema(/^[a-z0-9][a-z0-9-]*$/, 'the name of a pinned tool')
+    tool: patternSchema(/^[a-z0-9][a-z0-9-]*$/, 'the name of a tool that zonewright provides, e.g. "etcd"')
       .optional()
       .meta({
         description:
-          'The name of a pinned tool, such as "etcd". "zonewright-agents" is the folder of the agents that run on machines.',
+          'The name of a tool that zonewright provides at a pinned version, such as "etcd". "zonewright-agents" is the folder of the agents that run on machines.',
       }),
     for: z.enum(IMAGE_FEATURES).optional().meta({
       description:

@@ -93,8 +93,9 @@ function mustLoseNothing({ zone, made }: ZoneManifest): void {
     ({ kind, step }) => kind === 'host' || step === dataVolumeStep(step.split('/')[1] ?? ''),
   );
   if (kept.length === 0) return;
-  const why = `an upgrade does not move data volumes or hosts: ${machineNames({ made: kept }).join(', ')}`;
-  const how = 'create the new zone, move them, then promote it and destroy this one';
+  const why = `an upgrade does not move data volumes or non-EC2 hosts: ${machineNames({ made: kept }).join(', ')}`;
+  const how =
+    'create the new zone, move the data and hosts to it yourself, then promote it and destroy the old zone';
   throw new ZonewrightError('Conflict', `Cannot upgrade zone "${zone}": ${why}; ${how}`);
 }
 

@@ -50,10 +50,10 @@ function repairOf(processes: readonly ProcessStatus[]): string | undefined {
   const dead = processes.filter(({ alive }) => !alive);
   const names = (all: readonly ProcessStatus[]): string => all.map(({ name }) => name).join(', ');
   if (dead.length === processes.length)
-    return '"zonewright sandbox up" creates a new sandbox: no process of this one is running';
+    return '"zonewright sandbox up" creates a new sandbox: all processes of the existing sandbox have exited';
   const lost = dead.filter(({ outlived }) => !outlived);
   if (lost.length > 0)
-    return `"zonewright sandbox down", then "up": the account state held by ${names(lost)} is lost`;
+    return `run "zonewright sandbox down", then "up": the simulated AWS account state held by ${names(lost)} is lost`;
   return dead.length === 0
     ? undefined
     : `"zonewright sandbox up" restarts ${names(dead)} and keeps the other processes running`;

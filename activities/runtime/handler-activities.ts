@@ -111,7 +111,7 @@ async function retryUntilConsistent<T>(
   } catch (error) {
     if (!(isNotFound(error) || isAlreadyExists(error)) || !isWaitedFor(error)) throw error;
     const why = `${resources[kind].noun}: ${(error as Error).message}`;
-    throw new NotYet(`waiting for AWS to become consistent about ${why}`, pollMs);
+    throw new NotYet(`waiting for AWS eventual consistency on ${why}`, pollMs);
   }
 }
 

@@ -20,7 +20,7 @@ export function requireSafeToDeregister(
   const others = [...routing.hosts.keys()].filter((number) => !leaving.includes(number)).length;
   if (others < keep)
     throw new NotYet(
-      `waiting until ${keep} other instances of "${service}" are registered: ${others} are`,
+      `waiting until ${keep} other instances of "${service}" are registered (currently ${others})`,
       DELAY_MS,
     );
   const late = keep === 0 ? [] : outdatedRouters(routing);

@@ -252,7 +252,7 @@ function reregistrationWaitReason(plan: DeregistrationPlan, routing: ServiceRout
   const back = instanceNumbers(plan).filter((number) => routing.hosts.has(number)).length;
   const text = instancesText(plan.service, plan);
   if (back < plan.announced)
-    return `waiting until ${plan.announced} of ${text} are registered again: ${back} are (${DEREGISTERED_ANNOTATION} has been removed)`;
+    return `waiting until ${plan.announced} of ${text} are registered again (currently ${back}; the annotation ${DEREGISTERED_ANNOTATION} has been removed)`;
   const late = outdatedRouters(routing);
   return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
 }
@@ -329,7 +329,7 @@ export function serviceScaleDownHandler(
       const back = pods.filter(({ isUp, isLeaving }) => isUp && !isLeaving).length;
       if (back < up)
         throw new NotYet(
-          `waiting until ${up} of ${instancesText(service, plan)} run again: ${back} do`,
+          `waiting until ${up} of ${instancesText(service, plan)} are running again (currently ${back})`,
           pollMs,
         );
       await patchStatefulSet(cluster, ref.id, {

@@ -107,7 +107,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
             .map(({ number }) => number);
           const registered = instanceNumbers(instances).filter((number) => own.includes(number)).length;
           if (registered >= atLeast) return unreached;
-          return `waiting until ${atLeast} of ${instancesText(service, instances)} are registered: ${registered} are`;
+          return `waiting until ${atLeast} of ${instancesText(service, instances)} are registered (currently ${registered})`;
         });
         const { generations } = await describeService(access, service, Context.current().cancellationSignal);
         return { ...result, generations };

@@ -112,7 +112,7 @@ function portConflict(
 function reasonOf(service: string, problems = '[]'): string {
   const known = skippedKeySchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
-  const why = own.join('; ') || 'the projector has not written it to the routing table yet';
+  const why = own.join('; ') || 'the border agent has not written it to the routing table yet';
   return `waiting until routers load the definition of "${service}": ${why}`;
 }
 

@@ -26,7 +26,10 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
       const existing = await readManifest(s3, name, signal);
       if (existing !== undefined && existing.manifest.state !== 'destroyed') {
         const { zone, state } = existing.manifest;
-        throw new ZonewrightError('Conflict', `Cannot create zone "${zone}": it is ${state}`);
+        throw new ZonewrightError(
+          'Conflict',
+          `Cannot create zone "${zone}": it already exists (state: ${state})`,
+        );
       }
       await mustBeWritable(s3, name, signal);
     }),

@@ -39,7 +39,10 @@ export const resourceUpdateMutations = (handlers: Partial<ResourceHandlers>) => 
       const handler = handlers[kind] as AnyResourceHandler | undefined;
       const { noun, plan: schema } = resources[kind];
       if (handler?.amend === undefined)
-        throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
+        throw new ZonewrightError(
+          'InvalidInput',
+          `Cannot change "${step}": a ${noun} cannot be updated in place, only replaced`,
+        );
       const read = (one: unknown) => parse(schema, one, `the plan of step "${step}"`);
       return (await handler.amend(ref, read(plan), former.map(read), { signal })) as ResourceRef;
     },

@@ -17,7 +17,9 @@ export async function openOwnStore(config: MachineConfig): Promise<MachineStore>
   if (config.host === undefined) return openMachineStore(config);
   const unsupported = () =>
     Promise.reject(
-      new Error('Cannot use this zone store call on a non-EC2 host: only directors and borders can'),
+      new Error(
+        'Cannot make this zone store request from a non-EC2 host: only directors and borders can make it',
+      ),
     );
   return {
     keys: RELAYED_STORE_KEYS,

@@ -38,7 +38,8 @@ export async function handleRelayRequest(
   if (text === undefined)
     return [410, `${zone} expects no such host: its join has not begun or has failed, or it was removed`];
   const invitation = readStored(hostJoinRecordSchema, text, keys.invitation);
-  if (from !== invitation.address) return [403, `the host was invited at another address than ${from}`];
+  if (from !== invitation.address)
+    return [403, `the request came from ${from}, but the join script was issued for a different address`];
   if (key === 'claim') return claim(store, keys.claim, invitation, request);
   if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'wrong secret for this host'];
   const own = key.startsWith(RELAYED_STORE_KEYS.prefix) ? key.slice(RELAYED_STORE_KEYS.prefix.length) : '';

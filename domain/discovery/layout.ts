@@ -67,14 +67,14 @@ function readKey(drafts: Map<string, Draft>, path: readonly string[], value: str
     return undefined;
   }
   if (more.length > 0 || index === undefined || !INSTANCE_NUMBER.test(index))
-    return 'no such key in the layout';
+    return 'it is not a known key of the routing table';
   if (field === 'hosts') {
     if (!address.safeParse(value).success) return `${JSON.stringify(value)} is not an address and port`;
     draft.hosts[Number(index)] = value;
     return undefined;
   }
   if (field === 'names') return readField(draft, 'name', value);
-  return 'no such key in the layout';
+  return 'it is not a known key of the routing table';
 }
 
 const { scheme, hostPort, publicNames } = definitionSchema.shape;

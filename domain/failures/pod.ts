@@ -80,7 +80,7 @@ function whyNotReady(container: ContainerStatusView, events: readonly PodEvent[]
   if (waiting && !['ContainerCreating', 'PodInitializing', ''].includes(reason))
     return `container "${name}" cannot be started: ${reason}: ${waiting.message ?? warning ?? 'no reason given'}`;
   if (waiting) return warning ?? beingPulled(events) ?? `container "${name}" is being prepared`;
-  return `container "${name}" runs and is not ready${warning === undefined ? '' : `: ${warning}`}`;
+  return `container "${name}" is running but not ready${warning === undefined ? '' : `: ${warning}`}`;
 }
 
 /**

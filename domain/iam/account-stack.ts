@@ -47,12 +47,13 @@ export function accountStackTemplate(spec: AccountSpec): StackTemplate {
   const retained = RETAINED_RESOURCES.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
   return {
     AWSTemplateFormatVersion: '2010-09-09',
-    Description: `What zonewright needs for the environment ${spec.domain}`,
+    Description: `AWS resources that zonewright needs to manage the environment ${spec.domain}`,
     Parameters: {
       [TRUSTED_ARNS_PARAMETER]: {
         Type: 'CommaDelimitedList',
         Default: '',
-        Description: 'ARNs of who may take on the roles of workers, beside EC2 instances',
+        Description:
+          'ARNs of the IAM principals that may assume the roles of the Temporal workers, in addition to EC2 instances',
       },
     },
     Conditions: {

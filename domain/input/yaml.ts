@@ -124,8 +124,7 @@ const ONE_DOCUMENT = 'one document: YAML without a second "---"';
 
 const EXPECTED: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'YAML indented by spaces, not by tabs',
-  TAG_RESOLVE_FAILED:
-    'YAML without tags of other programs, such as "!include"; text that begins with "!" needs quotes',
+  TAG_RESOLVE_FAILED: 'YAML without custom tags, such as "!include"; text that begins with "!" needs quotes',
 };
 
 const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
@@ -251,7 +250,9 @@ class Tree {
       if (own.has(key))
         this.#report(
           pair.key,
-          isMerge(pair) ? 'one "<<"; a list merges several: "<<: [*a, *b]"' : 'each key once',
+          isMerge(pair)
+            ? 'only one "<<" key; to merge several maps, use a list: "<<: [*a, *b]"'
+            : 'each key once',
         );
       own.add(key);
       if (isMerge(pair)) this.#merge(pair, fields);
@@ -276,7 +277,7 @@ class Tree {
     for (const source of isSeq(merged) ? merged.items.map((item) => this.#resolved(item)) : [merged]) {
       // An alias without an anchor has been reported already.
       if (source !== undefined && !isMap(source))
-        this.#report(key, 'an alias of keys and values, or a list of them, after "<<"');
+        this.#report(key, 'an alias of a map, or a list of such aliases, after "<<"');
       for (const [name, item] of this.#fields.get(source) ?? [])
         if (!fields.has(name)) fields.set(name, item);
     }

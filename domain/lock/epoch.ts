@@ -40,7 +40,7 @@ export function staleEpochReason(
   if (zone.namespace !== undefined && zone.namespace !== namespace)
     return `another Temporal namespace manages it; if that namespace is permanently gone, "zonewright zone adopt ${zone.zone}" takes the zone over`;
   if (zone.adopted !== undefined && (request.startedAt ?? request.askedAt) < zone.adopted)
-    return `it was adopted at ${zone.adopted}, after this operation had been started; start it again`;
+    return `it was adopted at ${zone.adopted}, after this operation had been started; start the operation again`;
   return undefined;
 }
 

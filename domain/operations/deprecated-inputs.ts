@@ -13,7 +13,8 @@ const isFields = (value: unknown): value is Fields =>
 export const deprecatedBackupFields = {
   retention: retentionSchema.optional().meta({
     deprecated: true,
-    description: "Deprecated: this backup also keeps what these rules keep, in addition to the zone's rules.",
+    description:
+      "Deprecated: retention rules for this run only. Backups that they select are kept in addition to those that the zone's retention rules select.",
   }),
 };
 

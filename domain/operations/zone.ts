@@ -97,7 +97,8 @@ export const zoneOperations = {
     }),
   },
   MigrateZone: {
-    summary: 'Migrate a zone of an earlier release: certificate authorities, schedules, new borders',
+    summary:
+      'Migrate a zone that an earlier zonewright release created: certificate authorities, schedules, new borders',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

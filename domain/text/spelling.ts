@@ -32,5 +32,5 @@ export function invisibleCharacterIn(text: string): string | undefined {
   if (found === undefined) return undefined;
   const code = `U+${found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
   const name = '\u00A0\u202F'.includes(found) ? 'a no-break space' : 'an invisible character';
-  return `${name} (${code}), which YAML does not take for a space: retype it`;
+  return `${name} (${code}), which YAML does not treat as a space: replace it with a normal space`;
 }

@@ -30,7 +30,7 @@ export const SOURCE_IMAGE_DIFFERENCES: readonly Difference[] = [
     masked: ['cloud-init-hotplugd.socket', 'cloud-init-hotplugd.service'],
   },
   {
-    why: "A machine must not change the host's kernel, devices, clock or limits",
+    why: "A sandbox machine is a container, and must not change its host's kernel, devices, clock or limits",
     links: {
       'etc/sysctl.d/50-default.conf': '/dev/null',
       'etc/sysctl.d/50-pid-max.conf': '/dev/null',
@@ -86,7 +86,7 @@ export const SOURCE_IMAGE_DIFFERENCES: readonly Difference[] = [
     },
   },
   {
-    why: "Machines have no internet access, so they keep Debian's container runtime",
+    why: 'Sandbox machines cannot download another container runtime, so they use the containerd package of Debian',
     files: ['etc/zonewright/profile.d/container-runtime'],
   },
   {

@@ -183,7 +183,7 @@ suite('services on a real API server and etcd', () => {
     await route('b', [1, 3, 4]);
     await assert.rejects(
       generations().delete(input),
-      /waiting until 2 other instances of "b" are registered: 1 are/,
+      /waiting until 2 other instances of "b" are registered \(currently 1\)/,
     );
     assert.deepEqual(await isWithdrawn('b', 2), [false, false]);
     await route('b', [1, 2, 3, 4], { revision: 1 });
@@ -247,7 +247,7 @@ suite('services on a real API server and etcd', () => {
     const announced = () => inActivity(() => queries()['service.announced'](instances));
     await announced();
     await write('/services/stolen/hosts/2', '10.0.9.2:80');
-    await assert.rejects(announced(), /waiting until 2 of stolen@1…2 are registered: 1 are/);
+    await assert.rejects(announced(), /waiting until 2 of stolen@1…2 are registered \(currently 1\)/);
     await deletePods('stolen', 1);
   });
 
@@ -273,7 +273,10 @@ suite('services on a real API server and etcd', () => {
     );
     assert.deepEqual(await isWithdrawn('c', 1), [true, true, false]);
     await route('c', [3, 4]);
-    await assert.rejects(withdrawals().delete(input), /waiting until 2 of c@1…2 are registered again: 0 are/);
+    await assert.rejects(
+      withdrawals().delete(input),
+      /waiting until 2 of c@1…2 are registered again \(currently 0;/,
+    );
     assert.deepEqual(await isWithdrawn('c', 1), [false, false, false]);
     await route('c', [1, 2, 3, 4], { revision: 1 });
     await assert.rejects(withdrawals().delete(input), /waiting for routers/);
@@ -302,11 +305,14 @@ suite('services on a real API server and etcd', () => {
     await deletePods('d', 1);
     await shrinks().create(input, { attempt: 2 });
     await inActivity(() => queries()['service.stopped']({ service: 'd', generation: 1, first: 1, count: 2 }));
-    await assert.rejects(shrinks().delete(input), /waiting until 2 of d@1…2 run again: 0 do/);
+    await assert.rejects(
+      shrinks().delete(input),
+      /waiting until 2 of d@1…2 are running again \(currently 0\)/,
+    );
     assert.equal((await readStatefulSet(api(), 'd', 1))?.replicas, 2);
     await createPods('d', 1, [1, 2]);
     // The controller has not observed the new replica count yet, so it may still delete these pods.
-    await assert.rejects(shrinks().delete(input), /run again: 0 do/);
+    await assert.rejects(shrinks().delete(input), /are running again \(currently 0\)/);
     await observe('d', 1);
     await shrinks().delete(input);
     assert.deepEqual(await shrinks().describe(input), []);
@@ -377,7 +383,7 @@ suite('services on a real API server and etcd', () => {
     await route('shop', [1]);
     await assert.rejects(
       reached(),
-      /until routers load the definition of "shop": the projector has not written/,
+      /until routers load the definition of "shop": the border agent has not written/,
     );
     const reason = 'port 5432 is that of service "old"';
     await write('/projector/problems', JSON.stringify([{ key: definitionKey('shop'), reason }]));

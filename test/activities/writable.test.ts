@@ -31,7 +31,7 @@ test('checks whether the manifest is writable without writing it', async () => {
   const put = (state: string) =>
     s3.send(new PutObjectCommand({ Bucket, Key, Body: JSON.stringify({ ...manifest, state }) }));
   await put('active');
-  await assert.rejects(checkWritable(), { type: 'Conflict', message: /it is active/ });
+  await assert.rejects(checkWritable(), { type: 'Conflict', message: /it already exists \(state: active\)/ });
   const { ETag } = await put('destroyed');
   await checkWritable();
   assert.equal((await s3.send(new HeadObjectCommand({ Bucket, Key }))).ETag, ETag);

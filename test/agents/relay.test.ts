@@ -68,7 +68,7 @@ suite('a host that joins through the relay', () => {
     assert.match(await claim('secret', { bearer: 'guess' }), /^403 wrong join token for this host/);
     assert.match(
       await claim('secret', { from: '192.168.10.6' }),
-      /^403 the host was invited at another address/,
+      /^403 the request came from \S+, but the join script was issued for a different address/,
     );
     await assert.rejects(ready(), /for the join script to be run/);
     assert.deepEqual(

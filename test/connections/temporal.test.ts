@@ -116,10 +116,10 @@ test('requires TLS for an API key, and for a remote Temporal server unless "plai
   const address = 'temporal.example.com:7233';
   assert.match(
     String(context({ address })),
-    /^temporal\.tls: "{}" at least: access to Temporal gives full control/,
+    /^temporal\.tls: TLS settings \("{}" for the defaults\): access to Temporal gives full control/,
   );
   const keyed = { address: '127.0.0.1:7233', apiKeyFile: 'api.key' };
-  assert.match(String(context(keyed)), /^temporal\.tls: "{}" at least: an API key/);
+  assert.match(String(context(keyed)), /^temporal\.tls: TLS settings \("{}" for the defaults\): an API key/);
   for (const right of [{ address, tls: {} }, { address, plaintext: true }, { address: '127.0.0.1:7233' }])
     assert.equal(context(right), undefined, JSON.stringify(right));
 });

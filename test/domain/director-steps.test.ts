@@ -73,7 +73,7 @@ suite('a joining director', () => {
     const full = zoneWith('border-0', 'director-0', 'director-1', 'director-2');
     assert.throws(() => joinSteps(full, { role: 'director' }, nodeUserData), {
       type: 'Conflict',
-      message: /its 3 slots are taken/,
+      message: /all 3 of its director slots are in use/,
     });
     assert.throws(
       () => joinSteps(zoneWith('border-0'), { role: 'director', machine: 'director-3' }, nodeUserData),

@@ -220,9 +220,9 @@ const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] =
   [
     container({ running: {} }),
     [warning('Unhealthy', 'Readiness probe failed: HTTP probe failed with statuscode: 503')],
-    'container "web" runs and is not ready: Readiness probe failed: HTTP probe failed with statuscode: 503',
+    'container "web" is running but not ready: Readiness probe failed: HTTP probe failed with statuscode: 503',
   ],
-  [container({ running: {} }), [], 'container "web" runs and is not ready'],
+  [container({ running: {} }), [], 'container "web" is running but not ready'],
   [
     {
       phase: 'Pending',

@@ -41,7 +41,7 @@ test('dependencyLayers() treats the steps of an earlier plan as done', () => {
 for (const [what, steps, message] of [
   ['a step named twice', [vpc('a'), vpc('a')], /step "a" is named twice/],
   ['an unknown step', [subnet('b', 'nowhere')], /step "b" needs unknown step "nowhere"/],
-  ['a cycle', [vpc('a', ['b']), vpc('b', ['a'])], /"a", "b" need each other/],
+  ['a cycle', [vpc('a', ['b']), vpc('b', ['a'])], /"a", "b" have a circular dependency/],
 ] as const) {
   test(`dependencyLayers() refuses ${what}`, () => {
     assert.throws(() => dependencyLayers(steps), message);

@@ -146,7 +146,7 @@ test('an older zone without the services CA refuses only services that have cred
   assert.deepEqual(plan({ ...zone, made }, []), ['other', 'web']);
   assert.throws(
     () => plan({ ...zone, made }, [{ name: 'web' }]),
-    /web\.service_credentials: .*"web".* — expected none in zone "zone03": an earlier release created it/,
+    /web\.service_credentials: .*"web".* — expected no service credentials: an earlier zonewright release created zone "zone03"/,
   );
   assert.equal(planJoin({ ...zone, made }, { role: 'worker' }, nodeUserData).machine.role, 'worker');
 });
@@ -185,7 +185,7 @@ test('a pod that is waiting for its credentials is reported as such', () => {
 });
 
 for (const [credentials, more, message] of [
-  [[{}], {}, /service_credentials\[0\]\.name: \(missing\) — expected a name for this pair/],
+  [[{}], {}, /service_credentials\[0\]\.name: \(missing\) — expected a name for these credentials/],
   [[{ name: 'web', mode: 'client' }], {}, /mode: "client" — expected no such key/],
   [[{ name: 'web', client_cert_mode: 'all' }], {}, /client_cert_mode: "all" — expected "client" or "server"/],
   [[{ name: 'a' }, { name: 'a' }], {}, /\[1\]\.name: "a" — expected a name that no other credential of/],

@@ -115,7 +115,7 @@ test('a roll is refused if its version is already running, or if it has no worke
     (error) =>
       error instanceof ZonewrightError &&
       error.type === 'Conflict' &&
-      /5 instances of version .* run already, web@1…5/.test(error.message),
+      /5 instances of version .* are already running: web@1…5/.test(error.message),
   );
   const nowhere = request({
     workers: someWorkers(2, ['front']),

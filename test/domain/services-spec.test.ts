@@ -131,7 +131,7 @@ for (const [name, yaml, message] of [
   [
     'no port at all',
     'web: {containers: [{name: app, image: app}]}',
-    /containers\[0\]\.port: \(missing\) — expected the port that it listens on/,
+    /containers\[0\]\.port: \(missing\) — expected the port that the container listens on/,
   ],
   [
     'an endpoint on a port that no container has',

@@ -53,7 +53,7 @@ test("a plan follows the service's strategy and shows it", () => {
   const text = rollText(plan);
   for (const line of [
     '  batches    1 + 2 + 2 + 2 + 1 of 8 instances',
-    '  canary     1 beside the old ones, for 60 s',
+    '  canary     1 alongside the old instances, for 60 s',
     '  gate       errors below 0.5',
     '  failure    rolls back without asking',
   ])

@@ -123,7 +123,7 @@ test('a zone is full when its addresses, its pod range or its three directors ar
     kubernetes: { version: '1.36.3', podCidr: '10.64.0.0/23', serviceCidr: '10.96.0.0/16' },
   });
   assert.deepEqual(machineNames(small), ['border-0', 'director-0', 'worker-0', 'worker-1']);
-  assert.throws(() => plan(small), { type: 'Conflict', message: /its 2 slots are taken/ });
+  assert.throws(() => plan(small), { type: 'Conflict', message: /all 2 of its worker slots are in use/ });
   const entry = small.made.find(({ kind }) => kind === 'instance')!;
   const directors = [1, 2].reduce(
     (manifest, slot) => withEntry(manifest, { ...entry, step: `machines/director-${slot}/instance` }, AT),
@@ -131,7 +131,7 @@ test('a zone is full when its addresses, its pod range or its three directors ar
   );
   assert.throws(() => plan(directors, { role: 'director' }), {
     type: 'Conflict',
-    message: /its 3 slots are taken/,
+    message: /all 3 of its director slots are in use/,
   });
 });
 

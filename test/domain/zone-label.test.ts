@@ -30,7 +30,10 @@ test('invalid and reserved labels are refused', () => {
   refused({ [`${'a'.repeat(64)}`]: 'b' }, /a Kubernetes label key/);
   refused({ a: 'b c' }, /the value of a Kubernetes label/);
   refused({ 'node-role.kubernetes.io/master': '' }, /except for groups: "group\.node-restriction/);
-  refused({ 'zonewright.dev/slot': '7' }, /which are set by zonewright/);
+  refused(
+    { 'zonewright.dev/slot': '7' },
+    /outside the reserved prefixes kubernetes\.io, k8s\.io and zonewright\.dev/,
+  );
   refused({}, /at least one label/);
   assert.deepEqual(parse(labelChangesSchema, { [FRONTENDS]: 'true', a: null }, 'the labels'), {
     [FRONTENDS]: 'true',

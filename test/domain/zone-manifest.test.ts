@@ -188,7 +188,7 @@ test('operations change active zones only', () => {
   const creating = { ...manifestOf(1, 0), operation: 'create-zone03.1' };
   assert.throws(() => assertZoneActive(creating), {
     type: 'Conflict',
-    message: /it is creating by operation "create-zone03.1"/,
+    message: /it is creating \(held by operation "create-zone03.1"\)/,
   });
 });
 

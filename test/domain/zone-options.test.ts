@@ -48,7 +48,10 @@ test('every machine is configured with five directors, and an update cannot chan
   const { userData } = entryOf(manifest, 'machines/worker-0/instance').plan as { userData: string };
   assert.equal(userData.match(/:2379/g)?.length, 5);
   assert.throws(() => update(zone(), { director }), /expected 1 or 3, because/);
-  assert.throws(() => planJoin(manifest, { role: 'director' }, nodeUserData), /its 5 slots are taken/);
+  assert.throws(
+    () => planJoin(manifest, { role: 'director' }, nodeUserData),
+    /all 5 of its director slots are in use/,
+  );
 });
 
 test("a custom network.cidr fits 500 workers, and must not overlap another zone's", () => {
@@ -146,7 +149,7 @@ test("an update, a replacement or an upgrade never discards a worker's data volu
   const next = { spec: zoneSpec({ zone: 4 }), facts: zoneFacts(), names: [], soakMs: 0 };
   assert.throws(
     () => planUpgrade({ manifest, ground: { recorded: {} }, sets: [] }, next, nodeUserData),
-    /does not move data volumes or hosts: worker-1/,
+    /does not move data volumes or non-EC2 hosts: worker-1/,
   );
 });
 

@@ -121,7 +121,7 @@ test('repeating a promotion changes nothing, and withdrawing removes the records
   assert.ok(!recordsUnchanged(plan([])));
   const withdrawn = plan([to('zone03')], [], true);
   assert.deepEqual([withdrawn.from, withdrawn.to, withdrawn.records], ['zone03', undefined, []]);
-  const message = /DNS records of "prod\.example\.com" point at zone02, not at this one/;
+  const message = /DNS records of "prod\.example\.com" point at zone02, not at zone03/;
   assert.throws(() => plan([to('zone02')], [], true), { type: 'Conflict', message });
 });
 

@@ -238,7 +238,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'more workers than pod ranges',
     { 'kubernetes.podCidr': '10.64.0.0/24', 'workers.0.count': 2 },
     'kubernetes.podCidr',
-    /a \/24 for each of 2 workers; this one has 1/,
+    /a \/24 for each of 2 worker nodes; this range has room for 1/,
   ],
   [
     'a malformed instance type',
@@ -263,7 +263,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'a reserved label',
     { labels: { 'node-role.kubernetes.io/control-plane': '' } },
     'labels.node-role.kubernetes.io/control-plane',
-    /outside kubernetes\.io/,
+    /outside the reserved prefixes kubernetes\.io/,
   ],
   [
     'a label value with spaces',

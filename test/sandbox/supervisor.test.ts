@@ -112,7 +112,7 @@ describe('up()', { timeout: 60_000 }, () => {
     await terminateProcesses([kept], 0);
     assert.match(
       (await getSandboxStatus({ home })).repair ?? '',
-      /^"zonewright sandbox down", then "up": the account state held by one is lost/,
+      /^run "zonewright sandbox down", then "up": the simulated AWS account state held by one is lost/,
     );
     await assert.rejects(start([one], { workers: [two] }), {
       code: 'already-up',

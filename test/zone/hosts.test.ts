@@ -168,7 +168,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
       onHost(`mv ${secret} /root; trap 'mv /root/host-secret ${secret}' EXIT; /root/ours/join`),
       /its token has been used/,
     );
-    assert.match((await script('twice')).stderr, /an unused address: worker-1 has this one/);
+    assert.match((await script('twice')).stderr, /an unused IP address: this address belongs to worker-1/);
   });
 
   test('runs a service that has its credentials and is reachable through the border', async () => {

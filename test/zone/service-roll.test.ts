@@ -145,7 +145,7 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
   test('an invalid roll is refused before anything changes', async () => {
     const before = await services();
     for (const [args, code, message] of [
-      [['web', '--file', versionFile('v1')], 3, /5 instances of version .* run already/],
+      [['web', '--file', versionFile('v1')], 3, /5 instances of version .* are already running/],
       [['wbe', '--image', 'a:1'], 2, /Cannot find service "wbe"[^]*did you mean "web"\?/],
       [['web', '--image', 'Nope:1'], 2, /--image: "Nope:1" — expected the name of a container image/],
       [

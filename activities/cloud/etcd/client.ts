@@ -24,7 +24,10 @@ export const etcdAccessLookup =
   (cluster) => {
     const access = clusters[cluster];
     if (access) return access;
-    throw new ZonewrightError('InvalidInput', `Cannot reach etcd "${cluster}": this zone has none`);
+    throw new ZonewrightError(
+      'InvalidInput',
+      `Cannot reach etcd "${cluster}": this zone has no such etcd cluster`,
+    );
   };
 
 /** The status that an etcd member reports. */

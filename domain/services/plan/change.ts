@@ -148,7 +148,7 @@ export function planRequiredChange(request: ChangeRequest): ServiceChange {
   const count = only?.count ?? 0;
   throw new ZonewrightError(
     'Conflict',
-    `Cannot change "${service}" of ${zone}: ${count} instance${count > 1 ? 's' : ''} of version ${version} run already, ${instancesText(service, only ?? { first: 0, count })}`,
+    `Cannot change "${service}" of ${zone}: ${count} instance${count > 1 ? 's' : ''} of version ${version} ${count > 1 ? 'are' : 'is'} already running: ${instancesText(service, only ?? { first: 0, count })}`,
     { details: { service, version } },
   );
 }

@@ -134,7 +134,7 @@ export function rolloutSettingsText({
   return [
     `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)} instances`,
     ...(room.length > 0 ? [`order      ${room.join(', ')}`] : []),
-    ...(canary ? [`canary     ${canary.count} beside the old ones, ${pause}`] : []),
+    ...(canary ? [`canary     ${canary.count} alongside the old instances, ${pause}`] : []),
     ...(gate ? [`gate       ${gate.query} ${gateBoundText(gate)}`] : []),
     ...(gate?.auth ? [`           at ${gate.prometheus}, with secret ${gate.auth.secret}`] : []),
     ...(onFailure ? ['failure    rolls back without asking'] : []),

@@ -18,7 +18,7 @@ export const EXTRA_SAN_PATTERN =
 export const credential = z.strictObject({
   name: patternSchema(
     /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/,
-    'a name for this pair, usually that of the service',
+    'a name for these credentials, usually the name of the service',
   ).meta({
     description:
       "The folder name: containers find the files in /etc/credentials/x509/<name>. Usually the service's name.",

@@ -51,7 +51,9 @@ export function servicesDeprecationNotes(services: unknown): string[] {
     return [
       ...containers.flatMap((container) => dockerOptionsNotes(name, container)),
       ...(isMachineName(name)
-        ? [`service "${name}" does not get the name ${name}.zone.local, which machines have: rename it`]
+        ? [
+            `service "${name}" does not get the DNS name ${name}.zone.local, which is reserved for machines: rename the service`,
+          ]
         : []),
     ];
   });
@@ -90,10 +92,12 @@ export function assertNoMachineImpersonation(
   const refuse = (expected: string): InvalidInput =>
     new InvalidInput(`service "${service}"`, [{ path: service, value: service, expected }]);
   if (spec.service_credentials.length > 0)
-    throw refuse(`another name, or no "service_credentials": machines are called ${service}.zone.local`);
+    throw refuse(
+      `another name, or no "service_credentials": the DNS name ${service}.zone.local is reserved for machines`,
+    );
   if (known !== undefined && !known.includes(MACHINE_NAMES_RESERVED))
     throw refuse(
-      `another name, or a border with a newer image: this one would resolve ${service}.zone.local to both the service and machines`,
+      `another name, or a border with a newer image: the current border would resolve ${service}.zone.local to both the service and machines`,
     );
 }
 

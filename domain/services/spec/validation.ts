@@ -116,7 +116,10 @@ function portErrors(spec: ServiceSpec): CrossFieldError[] {
   const ports = containers.flatMap(({ port }) => (port === undefined ? [] : [port]));
   if (ports.length === 0)
     return [
-      { path: ['containers', 0, 'port'], message: 'the port that it listens on: instances are routed by it' },
+      {
+        path: ['containers', 0, 'port'],
+        message: 'the port that the container listens on: routers need it to reach the instances',
+      },
     ];
   const known = ports.join(' or ');
   const at = all.findIndex(({ scheme, port }) => scheme !== undefined && !ports.includes(port));

@@ -41,7 +41,10 @@ export interface DelegationStatus {
 export function parentDomainIssues({ domain, parent, unseen }: DelegationStatus): InputIssue[] {
   const value = parentDomain(domain);
   if (unseen !== undefined || parent?.name === value || parent?.name.includes('.')) return [];
-  const found = parent === null ? 'no parent domain has any' : `only "${parent.name}" has any`;
+  const found =
+    parent === null
+      ? 'none of its parent domains has name servers'
+      : `only "${parent.name}" has name servers`;
   const expected = `a domain that has name servers, or a subdomain of one: ${found}; register or delegate it first`;
   return [{ path: 'environment.domain', value, expected }];
 }

@@ -8,7 +8,7 @@ export const zoneFactsSchema = z.strictObject({
   bucket: z.string().regex(/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/, 'the name of an S3 bucket'),
   storePrefix: z
     .string()
-    .regex(/^$|\/$/, 'nothing, or a prefix that ends with a slash')
+    .regex(/^$|\/$/, 'an empty string, or a prefix that ends with a slash')
     .default(''),
   /** Verified image that all machines boot from. */
   imageId: z.string().regex(/^ami-[0-9a-f]+$/, 'the id of an AMI'),

@@ -29,7 +29,7 @@ export function chooseMachineSlot(
     if (free !== undefined) return free;
     throw new ZonewrightError(
       'Conflict',
-      `Cannot join a ${role} to zone "${zone}": its ${slots} slots are taken`,
+      `Cannot join a ${role} to zone "${zone}": all ${slots} of its ${role} slots are in use`,
     );
   }
   const named = parseMachineName(machine);

@@ -211,12 +211,13 @@ function mustAcceptHost(
   if (hosts === undefined || role !== 'worker')
     throw new ZonewrightError(
       'Conflict',
-      `Cannot join a host to zone "${zone}": expected a worker, and a zone that was created with "hosts"`,
+      `Cannot join a non-EC2 host to zone "${zone}": it can join only as a worker node, and only if the zone was created with "hosts" in its zone file`,
     );
   const refuse = (expected: string) =>
     new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
   if (!cidrContains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
     throw refuse(`an address in ${hosts.cidr}, the "hosts.cidr" of ${zone}`);
   const other = made.find(({ kind, ref }) => kind === 'route' && ref?.id.endsWith(`/${address}/32`));
-  if (other !== undefined) throw refuse(`an unused address: ${other.step.split('/')[1]} has this one`);
+  if (other !== undefined)
+    throw refuse(`an unused IP address: this address belongs to ${other.step.split('/')[1]}`);
 }

@@ -123,7 +123,7 @@ function gateText(gate: ZoneGate): string {
   if (gate.gate === 'health') {
     return `health: etcd, API server at ${gate.apiEndpoint}, ${gate.nodes.length} node(s), public names`;
   }
-  const who = gate.byHand ? `to be added to the zone of ${gate.parent} by hand` : 'written by this plan';
+  const who = gate.byHand ? `to be added to the DNS zone of ${gate.parent} manually` : 'written by this plan';
   return `delegation of ${gate.domain}: NS records ${who}`;
 }
 

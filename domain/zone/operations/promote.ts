@@ -54,7 +54,10 @@ export interface PromotePlan {
  */
 export function requireEnvironmentHostedZoneId({ zone, environment, facts }: ZoneManifest): string {
   if (facts?.environmentHostedZoneId !== undefined) return facts.environmentHostedZoneId;
-  throw cannot(zone, `the hosted zone of "${environment}" was not in its account when it was created`);
+  throw cannot(
+    zone,
+    `the hosted zone of "${environment}" was not in the zone's AWS account when the zone was created`,
+  );
 }
 
 const cannot = (zone: string, why: string, what = 'promote'): ZonewrightError =>
@@ -93,7 +96,7 @@ export function planPromotion(
   if (withdraw && before.length > 0 && from !== zone)
     throw cannot(
       zone,
-      `the DNS records of "${environment}" point at ${from ?? 'no zone'}, not at this one`,
+      `the DNS records of "${environment}" point at ${from ?? 'no zone'}, not at ${zone}`,
       'withdraw',
     );
   if (share !== undefined && (withdraw || from === undefined || from === zone))

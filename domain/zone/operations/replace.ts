@@ -51,7 +51,7 @@ export function planMachineReplacement(
   const role = parseMachineName(machine)?.role;
   if (role === undefined || isExternalHostId(request.instanceId)) {
     const why = role
-      ? 'it is a host; join another by "zonewright node join-script", then remove it'
+      ? 'it is a non-EC2 host; join a new host with "zonewright node join-script", then remove the old one'
       : 'it has no such machine';
     throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
   }

@@ -62,7 +62,7 @@ function inSlot(
   const pools = lacking.filter((one) => dataVolumeMatchesPool(next, machine, one));
   const pool = pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
   if (pool === undefined) {
-    const why = `no pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes both`;
+    const why = `no pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes the machine and its volume`;
     throw new ZonewrightError('Conflict', `Cannot change zone "${zone}": ${why}`);
   }
   lacking.splice(lacking.indexOf(pool), 1);

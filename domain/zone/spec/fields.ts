@@ -64,7 +64,7 @@ const LABEL_KEY = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z
 const LABEL_VALUE = /^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$/;
 const RESERVED = /^([a-z0-9.-]+\.)?(kubernetes\.io|k8s\.io|zonewright\.dev)\//;
 
-const reserved = 'outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
+const reserved = 'outside the reserved prefixes kubernetes.io, k8s.io and zonewright.dev';
 
 /** The schema of a node label key. It rejects keys with a reserved prefix, unless `except` returns true for them. */
 export const labelKey = (except: (key: string) => boolean = () => false, but = '') =>

@@ -7,7 +7,10 @@ export const imageRules = z
       .array(
         z
           .string()
-          .regex(/^[a-z0-9][a-z0-9.:/_-]*\/$/, 'a registry or a folder of one, e.g. "registry.example.com/"'),
+          .regex(
+            /^[a-z0-9][a-z0-9.:/_-]*\/$/,
+            'a registry or a repository prefix, e.g. "registry.example.com/"',
+          ),
       )
       .min(1)
       .optional()

@@ -127,7 +127,7 @@ export const selfReplaceSchema = z
   .optional()
   .meta({
     description:
-      'Replaces stopped or unresponsive machines automatically. Approving the zone also approves these replacements. Default: off.',
+      'Replaces stopped or unresponsive machines automatically. Approving the plan of the zone also approves these replacements. Default: off.',
   });
 
 export const selfReplaceText = (rules: z.output<typeof selfReplaceSchema>): string =>

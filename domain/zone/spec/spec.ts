@@ -71,7 +71,7 @@ const environment = z
         'DNS domain that identifies the environment. Each zone is a subdomain, e.g. zone03.prod.example.com.',
     }),
     index: wholeNumber(0, MAX_ENVIRONMENTS - 1).meta({
-      description: 'Selects the /19 of the environment within 172.16.0.0/12.',
+      description: 'Selects which /19 block of 172.16.0.0/12 the environment uses for the VPCs of its zones.',
     }),
   })
   .meta({ description: 'The environment that the zone belongs to: a group of zones under one DNS domain.' });
@@ -361,6 +361,6 @@ function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): 
       },
     ];
   if (total <= room) return [];
-  const message = `a range with a /24 for each of ${total} workers; this one has ${room}`;
+  const message = `a range with a /24 for each of ${total} worker nodes; this range has room for ${room}`;
   return [{ path: ['kubernetes', 'podCidr'], message }];
 }

@@ -27,4 +27,4 @@ export const kubernetesMismatch = (
 ): string | undefined =>
   imageVersion === undefined || minorVersionOf(imageVersion) === minorVersionOf(specVersion)
     ? undefined
-    : `an image with Kubernetes 1.${minorVersionOf(specVersion)}, to match "kubernetes.version": this one has ${imageVersion}`;
+    : `an image with Kubernetes 1.${minorVersionOf(specVersion)}, to match "kubernetes.version": this image has ${imageVersion}`;

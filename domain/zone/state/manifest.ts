@@ -180,7 +180,7 @@ export function assertZoneActive({
   if (state === 'active') return;
   throw new ZonewrightError(
     'Conflict',
-    `Cannot change zone "${zone}": it is ${state}${operation === undefined ? '' : ` by operation "${operation}"`}`,
+    `Cannot change zone "${zone}": it is ${state}${operation === undefined ? '' : ` (held by operation "${operation}")`}`,
     { details: { zone, state } },
   );
 }
