@@ -23,7 +23,7 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   [/^giving (\S+) the snapshot to start from$/, 'copying the etcd snapshot to $1'],
   [/^making an image of the stopped builder$/, 'creating an AMI from the stopped builder'],
   [/^opening the way out$/, 'allowing outbound traffic'],
-  // Notes of service plans
+  // Rewordings of the notes (warnings) that `service plan` prints about a services.yml file
   [
     /^(\S+: port \d+) is not among the border's publicPorts, so nobody outside reaches it$/,
     '$1 is not reachable from outside the zone: it is not in "border.publicPorts"',

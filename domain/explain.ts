@@ -55,8 +55,9 @@ export interface ActivityRetry {
   /** The type and message of the last failure. */
   readonly type: string;
   readonly error: string;
-  /** When the activity was scheduled, and its deadline if it has one. */
+  /** The time at which the activity was scheduled. */
   readonly since?: string;
+  /** The time at which Temporal stops retrying the activity; absent if the activity has no deadline. */
   readonly until?: string;
   /** The time of the next attempt; absent while an attempt is running. */
   readonly next?: string;

@@ -1,6 +1,9 @@
 import { MINUTE } from '../../domain/durations.ts';
 
-/** Initial delay before an unanswered request is resent; it doubles each time. The agent polls ten times per delay. */
+/**
+ * How long the agent waits for a response before it first resends a request for a certificate or secret. The wait
+ * doubles after each resend. Meanwhile the agent polls for the response at a tenth of the wait (at first 1 s).
+ */
 const MIN_RETRY_MS = 10_000;
 const MAX_RETRY_MS = 10 * MINUTE;
 

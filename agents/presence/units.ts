@@ -115,7 +115,10 @@ export class ServiceUnits {
     ].join('\n');
   }
 
-  /** Finds a pod's network namespace through its sandbox container. A replaced sandbox's namespace no longer exists. */
+  /**
+   * Returns the path of a pod's network namespace, read from the pod's sandbox (pause) container. containerd also lists
+   * sandboxes that the kubelet has since replaced; they are skipped because their namespace file no longer exists.
+   */
   async #networkOf(uid: string): Promise<string> {
     const ctr = (...args: string[]) => run('ctr', ['--namespace', 'k8s.io', 'containers', ...args]);
     const sandboxFilter = `labels."io.kubernetes.pod.uid"=="${uid}",labels."io.cri-containerd.kind"==sandbox`;

@@ -54,7 +54,7 @@ export interface Documents {
   /** `--every`: the schedule that was created or updated. */
   'scheduled/1': { readonly schedule: string; readonly created: boolean; readonly everyMs: number };
 
-  /** `op list` */
+  /** `op list`: the operations that match the filters. */
   'operations/1': { readonly operations: readonly Omit<OperationSummary, 'said'>[] };
   /** `op show`: the operation and its steps. `record` is present if the steps were read from the zone store. */
   'operation/1': {
@@ -68,7 +68,7 @@ export interface Documents {
     readonly error?: Pick<OperationFailure, 'message'> & Partial<OperationFailure>;
     readonly record?: OperationRecord;
   };
-  /** `op explain` */
+  /** `op explain`: what the operation is doing or waiting for, and what the user can do. */
   'explanation/1': ExplainResult;
   /** `op decide`, `approve`, `reject`, `retry`: the decision and the operation's response. */
   'decision/1': {
@@ -80,7 +80,7 @@ export interface Documents {
   /** `op pause`, `resume`, `abort`: the operation's response. */
   'control/1': { readonly operation: string; readonly control: string; readonly answer: string };
 
-  /** `zone list` */
+  /** `zone list`: a summary of each of the environment's zones. */
   'zones/1': {
     readonly zones: readonly (Pick<
       ZoneManifest,
@@ -110,15 +110,15 @@ export interface Documents {
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
   /** `zone ssh` and `zone tunnel` with a command: that command's exit code and output. */
   'ran/1': { readonly exitCode: number; readonly stdout: string; readonly stderr: string };
-  /** `node list` */
+  /** `node list`: the zone's machines and their status. */
   'machines/1': MachinesOverview & { readonly zone: string };
   /** `zone logs`, `service logs`, `node logs`: the log lines, oldest first. */
   'logs/1': { readonly zone: string; readonly lines: readonly LogLine[] };
-  /** `service list` */
+  /** `service list`: a summary of each deployed service. */
   'services/1': { readonly services: readonly ServiceSummary[] };
-  /** `service core` */
+  /** `service core`: the zone's built-in systemd units, described as services. */
   'core-services/1': { readonly zone: string; readonly services: readonly CoreService[] };
-  /** `service show` */
+  /** `service show`: the service's recorded definition, URLs and instances. */
   'service/1': RecordedService & {
     readonly zone: string;
     readonly service: string;
@@ -139,55 +139,55 @@ export interface Documents {
       readonly usedBy: readonly string[];
     }[];
   };
-  /** `secret set` */
+  /** `secret set`: the name of the secret and the version that was stored. */
   'set-secret/1': SecretVersion & { readonly name: string };
-  /** `secret rm` */
+  /** `secret rm`: the name of the secret that was deleted. */
   'removed-secret/1': { readonly name: string };
-  /** `service routes` */
+  /** `service routes`: the zone's registered service instances and the state of its routers. */
   'routes/1': DiscoveryState & { readonly zone: string };
-  /** `etcd backups` */
+  /** `etcd backups`: the zone's etcd backups and its retention rules. */
   'backups/1': {
     readonly zone: string;
     readonly retention: RetentionRecord;
     readonly backups: readonly Backup[];
   };
-  /** `etcd pin`, `etcd unpin` */
+  /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */
   'pinned-backup/1': { readonly zone: string; readonly backup: string; readonly pinned: boolean };
 
-  /** `image list` */
+  /** `image list`: the machine images (AMIs) that zonewright has built. */
   'images/1': { readonly images: readonly BakedImage[] };
-  /** `image show` */
+  /** `image show`: one machine image (AMI); `users` lists what still uses it. */
   'image/1': BakedImage & { readonly users: readonly string[] };
   /** `image rm`, `image gc`: the ids of the images selected for deletion (`remove`) and of those deleted (`removed`). */
   'removed-images/1': { readonly remove: readonly string[]; readonly removed: readonly string[] };
 
-  /** `schedule list` */
+  /** `schedule list`: a summary of each Temporal schedule that starts operations. */
   'schedules/1': { readonly schedules: readonly ScheduleSummary[] };
-  /** `schedule show` */
+  /** `schedule show`: the details of one Temporal schedule. */
   'schedule/1': ScheduleDetails;
-  /** `schedule pause`, `schedule resume` */
+  /** `schedule pause`, `schedule resume`: the schedule's id, and whether it is now paused. */
   'held-schedule/1': { readonly id: string; readonly paused: boolean };
-  /** `schedule rm` */
+  /** `schedule rm`: the id of the schedule that was deleted. */
   'removed-schedule/1': { readonly id: string; readonly removed: true };
 
-  /** `workers versions` */
+  /** `workers versions`: the deployed versions of the Temporal workers that run workflow code. */
   'versions/1': { readonly versions: readonly WorkerVersion[] };
-  /** `workers promote` */
+  /** `workers promote`: the Temporal worker version on which new operations now start. */
   'promoted/1': { readonly version: string };
 
   /** `init`: the files of the new project. */
   'project/1': Project;
 
-  /** `context list` */
+  /** `context list`: the names of the context files, and which one the CLI currently uses. */
   'contexts/1': { readonly contexts: readonly { readonly name: string; readonly current: boolean }[] };
-  /** `context use` */
+  /** `context use`: the name of the context file that the CLI uses from now on. */
   'used-context/1': { readonly name: string };
   /** `context show`: the context, without credentials. */
   'context/1': Omit<ZonewrightContext, 'aws'> & {
     readonly aws: Omit<ZonewrightContext['aws'], 'credentials'>;
   };
 
-  /** `sandbox up`, `sandbox status` */
+  /** `sandbox up`, `sandbox status`: the state of the local sandbox and its processes. */
   'sandbox/1': {
     readonly home: string;
     /** The sandbox's state: `partly` if some of its processes have died. */
@@ -197,9 +197,9 @@ export interface Documents {
     readonly inventory?: unknown;
     readonly diskBytes: number;
   };
-  /** `sandbox down` */
+  /** `sandbox down`: whether the command stopped a sandbox. */
   'stopped-sandbox/1': { readonly stopped: boolean };
-  /** `sandbox reset` */
+  /** `sandbox reset`: whether the command deleted the sandbox's files. */
   'removed-sandbox/1': { readonly removed: boolean };
   /** `start`: the existing zone, or the results of creating it and of each later demo command. */
   'start/1': {
@@ -208,9 +208,9 @@ export interface Documents {
     /** The requests that the demo sent to the service. */
     readonly load?: { readonly sent: number; readonly failed: number } | null;
   };
-  /** `toolchain install` */
+  /** `toolchain install`: the name and path of each installed third-party tool. */
   'installed-tools/1': { readonly tools: readonly { readonly name: string; readonly path: string }[] };
-  /** `toolchain status` */
+  /** `toolchain status`: each third-party tool, with its version and where it was found. */
   'tools/1': {
     readonly tools: readonly {
       readonly name: string;
@@ -225,7 +225,7 @@ export interface Documents {
   'notified/1': { readonly receivers: readonly { readonly name: string; readonly error?: string }[] };
   /** `dashboard`: printed when the server is listening. The server stops when the command exits. */
   'dashboard/1': { readonly url: string };
-  /** `completion` */
+  /** `completion`: the completion script for the given shell. */
   'completion/1': { readonly shell: string; readonly script: string };
   /** `aws policy`: IAM policies by worker role. */
   'policies/1': { readonly policies: Readonly<Record<string, object>> };

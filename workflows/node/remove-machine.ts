@@ -139,9 +139,11 @@ export function describeMachineRemoval(
 }
 
 /**
- * Drains the node, or releases its pods if the machine is down, and waits until its services have recovered elsewhere.
+ * Moves all pods off a node, and waits until the node's services have regained their instances on other nodes. A
+ * running machine is drained. A stopped machine's node is marked out of service, so that Kubernetes deletes its pods.
  *
- * @returns the instance counts still to be reached, if the services can recover only once the machine is deleted
+ * @returns `undefined` if the services have recovered. Otherwise the number of instances that each service had before
+ * the drain, so that the caller can wait for those numbers after it has deleted the machine.
  */
 async function emptyNode(
   operation: Operation,

@@ -51,7 +51,10 @@ export class AwsRateLimiter {
     this.#limiter.updateClientSendingRate(isThrottled ? { errorType: 'THROTTLING' } : {});
   }
 
-  /** Releases queued requests in order. Tokens go to the head of the queue, so a request that gives up wastes none. */
+  /**
+   * Lets the queued AWS requests proceed in order, one per rate limiter token. A token is assigned only once it is
+   * available, to the request that is then first in the queue, so a request that timed out while waiting uses no token.
+   */
   async #admit(): Promise<void> {
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;
