@@ -1,6 +1,6 @@
 /**
- * Builds the IAM policies for zonewright's Temporal workers. Each kind of resource that zonewright manages (VPC, subnet,
- * instance and so on) declares the IAM actions needed to manage it, and the policies grant those actions.
+ * Builds the IAM policies for zonewright's Temporal workers. Each kind of resource that zonewright manages (VPC,
+ * subnet, instance and so on) declares the IAM actions needed to manage it, and the policies grant those actions.
  */
 import { permissionsBoundaryArn } from '../aws/account-names.ts';
 import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
