@@ -2,13 +2,17 @@ import type { Client } from '@temporalio/client';
 import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
 import { retentionMutations } from './etcd/retention-mutations.ts';
 import { bakeMutations } from './image/bake-mutations.ts';
-import type { catchUpMutations } from './zone/catch-up-mutations.ts';
+import type { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
 import { cleanUpMutations } from './operation/clean-up-mutations.ts';
 import { environmentMutations } from './dns/environment-mutations.ts';
 import { instanceMutations } from './machine/instance-mutations.ts';
 import { sweepMutations } from './zone/sweep-mutations.ts';
 import { manifestMutations } from './zone/manifest-mutations.ts';
-import { planMutations, createPlanChecks, createPlannerDependencies } from './operation/plan-mutations.ts';
+import {
+  planMutations,
+  createCompatibilityChecks,
+  createPlannerDependencies,
+} from './operation/plan-mutations.ts';
 import { adoptionMutations } from './zone/adoption-mutations.ts';
 import { scheduleMutations } from './zone/schedule-mutations.ts';
 import { servicesRecordMutations } from './service/record-mutations.ts';
@@ -17,14 +21,18 @@ import type { Clients } from './cloud/aws/clients.ts';
 import { fenceReader, cachedLeaseChecks } from './cloud/fences.ts';
 import { planStore } from './cloud/store/plans.ts';
 import { authorityHandler } from './pki/authority-handler.ts';
-import { dnsRecordsHandler, environmentNamesHandler, healthCheckHandler } from './dns/record-handlers.ts';
+import {
+  dnsRecordsHandler,
+  environmentDnsRecordsHandler,
+  healthCheckHandler,
+} from './dns/record-handlers.ts';
 import {
   elasticIpAssociationHandler,
   elasticIpHandler,
   networkInterfaceHandler,
 } from './network/address-handlers.ts';
 import { etcdBackupHandler, snapshotCopyHandler } from './etcd/backup-handlers.ts';
-import { hostHandler } from './machine/host-handler.ts';
+import { externalHostHandler } from './machine/host-handler.ts';
 import { delegationSetHandler, hostedZoneHandler } from './dns/hosted-zone-handlers.ts';
 import { imageHandler, imageVerificationHandler } from './image/image-handlers.ts';
 import { dataVolumeHandler, instanceHandler, instanceStopHandler } from './machine/instance-handlers.ts';
@@ -82,14 +90,14 @@ export const createAwsHandlers = (clients: Clients, settings: StoreSettings & Ro
   'network-interface': networkInterfaceHandler(clients),
   'data-volume': dataVolumeHandler(clients),
   instance: instanceHandler(clients),
-  host: hostHandler(clients, settings),
+  host: externalHostHandler(clients, settings),
   image: imageHandler(clients),
   'image-verification': imageVerificationHandler(clients),
   'delegation-set': delegationSetHandler(clients),
   'hosted-zone': hostedZoneHandler(clients),
   'health-check': healthCheckHandler(clients),
   'dns-records': dnsRecordsHandler(clients),
-  'environment-names': environmentNamesHandler(clients),
+  'environment-names': environmentDnsRecordsHandler(clients),
   'store-document': storeDocumentHandler(clients, settings),
   'etcd-backup': etcdBackupHandler(clients, settings),
   'instance-halt': instanceStopHandler(clients),
@@ -147,7 +155,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
 export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof createZoneMutations> &
-  ReturnType<typeof catchUpMutations> &
+  ReturnType<typeof etcdReconcileMutations> &
   ReturnType<typeof cleanUpMutations> &
   ReturnType<typeof adoptionMutations> &
   ReturnType<typeof scheduleMutations>;
@@ -168,7 +176,7 @@ const createMutations = (
   ...planMutations(
     planStore(clients.s3, settings.bucket),
     createPlannerDependencies(clients, settings.bucket),
-    createPlanChecks(clients, settings.bucket),
+    createCompatibilityChecks(clients, settings.bucket),
   ),
   ...servicesRecordMutations(clients),
   ...storeMutations(clients, settings),

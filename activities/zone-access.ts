@@ -4,7 +4,7 @@ import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
 import type { ScratchEtcdSettings } from './etcd/scratch.ts';
 
 /** Connection settings of a zone's Temporal worker, which runs on the border. */
-export interface ZoneAccess {
+export interface ZoneConnectionSettings {
   readonly kubernetes: KubernetesAccess;
   readonly etcd: EtcdAccess;
   /** The discovery etcd, accessed as root. It stores service definitions and registrations. */

@@ -1,7 +1,7 @@
-import type { IN_ZONE_KINDS } from '../domain/resources/index.ts';
+import type { KINDS_HANDLED_ON_BORDER } from '../domain/resources/index.ts';
 import { backupMutations } from './etcd/backup-mutations.ts';
 import { bootstrapMutations } from './zone/bootstrap-mutations.ts';
-import { catchUpMutations } from './zone/catch-up-mutations.ts';
+import { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
 import { clusterResourceMutations } from './zone/cluster-resource-mutations.ts';
 import { etcdHealthMutations, etcdMemberMutations } from './etcd/member-mutations.ts';
 import { initialResourceMutations, storedResourceMutations } from './zone/initial-resource-mutations.ts';
@@ -42,13 +42,13 @@ import { nodeQueries } from './node/node-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
 import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withChangePolling } from './service/watch-changes.ts';
-import type { ZoneAccess } from './zone-access.ts';
+import type { ZoneConnectionSettings } from './zone-access.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
-export type ZoneHandlers = Pick<ResourceHandlers, (typeof IN_ZONE_KINDS)[number]>;
+export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
 
 export const createZoneHandlers = (
-  { kubernetes, etcd, discovery }: ZoneAccess,
+  { kubernetes, etcd, discovery }: ZoneConnectionSettings,
   settings: Pick<HandlerSettings, 'pollMs'>,
 ): ZoneHandlers => {
   const clusters = etcdAccessLookup({ kubernetes: etcd, discovery });
@@ -68,14 +68,14 @@ export const createZoneHandlers = (
 
 /** Creates the activities of a zone's Temporal worker. */
 export const createZoneActivities = (
-  access: ZoneAccess,
+  access: ZoneConnectionSettings,
   settings: HandlerSettings & { readonly permits: LeaseChecks },
 ) => {
   const handlers = createZoneHandlers(access, settings);
   const all = {
     ...activitiesForHandlers(handlers, settings),
     ...asMutations(
-      { ...createZoneMutations(access), ...catchUpMutations(handlers, settings) },
+      { ...createZoneMutations(access), ...etcdReconcileMutations(handlers, settings) },
       settings.permits,
     ),
     ...asQueries({
@@ -97,7 +97,7 @@ export const createZoneMutations = ({
   discovery,
   backups,
   resourceSecrets,
-}: ZoneAccess) => ({
+}: ZoneConnectionSettings) => ({
   ...backupMutations(etcd, backups),
   ...bootstrapMutations(kubernetes),
   ...clusterResourceMutations(kubernetes),
@@ -117,7 +117,7 @@ export function createZoneQueries({
   etcd,
   discovery,
   gateSecret,
-}: Omit<ZoneAccess, 'backups'> & MetricGateAccess) {
+}: Omit<ZoneConnectionSettings, 'backups'> & MetricGateAccess) {
   const healthChecks = {
     ...discoveryQueries(discovery),
     ...etcdMemberQueries(etcdAccessLookup({ kubernetes: etcd, discovery })),

@@ -10,7 +10,7 @@ import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
 import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
 import { SIGN_IN_FILES, SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
 import { connectToDiscoveryEtcd } from './discovery/client.ts';
-import { runProjector } from './discovery/projector.ts';
+import { runRoutingTableController } from './discovery/projector.ts';
 import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { HaproxyProcess } from './router/haproxy-process.ts';
 import type { HttpsOptions } from './router/https.ts';
@@ -41,7 +41,7 @@ function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMet
 
 await runUntilStopped((signal) =>
   Promise.all([
-    runProjector({ signal, access: discoveryAccess(config, 'discovery-projector') }),
+    runRoutingTableController({ signal, access: discoveryAccess(config, 'discovery-projector') }),
     runRouter({
       signal,
       key: routerKey(instanceId),

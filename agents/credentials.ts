@@ -10,7 +10,7 @@ import { MachineFiles } from './host/files.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
 import { NodePods } from './host/pods.ts';
 import { readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
-import { openOwnStore } from './host/relayed-store.ts';
+import { openStoreDirectOrViaRelay } from './host/relayed-store.ts';
 
 /** Resync interval. It can be long, because certificates are renewed months before they expire. */
 const INTERVAL_MS = 60_000;
@@ -27,7 +27,7 @@ await runUntilStopped(async (signal) => {
     requiredEnv('ZW_NODE_NAME'),
   );
   pods.onChange = trigger.fire;
-  const store = await openOwnStore(config);
+  const store = await openStoreDirectOrViaRelay(config);
   const files = new MachineFiles('/');
   if (hasAgentSettings(config, NODE_ROUTER_SETTINGS)) {
     // Install the CA with which the node's router verifies TLS services. It can be absent if no public service uses TLS.

@@ -5,7 +5,7 @@ import { JoinReport } from './join/report.ts';
 import { ensureMachineConfig } from './join/user-data.ts';
 import { MachineFiles } from './host/files.ts';
 import { readNodeFacts, readUserData } from './host/metadata.ts';
-import { openOwnStore } from './host/relayed-store.ts';
+import { openStoreDirectOrViaRelay } from './host/relayed-store.ts';
 import { systemd } from './host/systemd.ts';
 
 const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim());
@@ -17,7 +17,7 @@ try {
       systemd,
       report,
       readFacts: readNodeFacts,
-      openStore: openOwnStore,
+      openStore: openStoreDirectOrViaRelay,
       pollMs: 1000,
       healthMs: 300_000,
     });

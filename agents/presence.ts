@@ -5,7 +5,7 @@
  */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { agentKey } from '../domain/discovery/keys.ts';
+import { agentLivenessKey } from '../domain/discovery/keys.ts';
 import { hasAgentSettings } from '../domain/machine-config.ts';
 import { NODE_ROUTER_SETTINGS } from '../domain/machines/haproxy.ts';
 import { connectToDiscoveryEtcd } from './discovery/client.ts';
@@ -34,7 +34,7 @@ function presence(signal: AbortSignal): Promise<void> {
     bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(),
     api: new KubernetesApi('/etc/kubernetes/kubelet.kubeconfig'),
     files: new MachineFiles('/'),
-    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-node'), agentKey(node)),
+    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-node'), agentLivenessKey(node)),
     isMachineStopping: () =>
       new Promise((resolve) => {
         execFile('systemctl', ['is-system-running'], (_error, state) => resolve(state.trim() === 'stopping'));

@@ -3,7 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withDiscoveryEtcd } from '../activities/cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../activities/cloud/etcd/client.ts';
 import { outdatedRouters, readServiceRouting } from '../activities/service/routing.ts';
-import { agentKey, definitionKey, memberKey, instanceRegistrationKey } from '../domain/discovery/keys.ts';
+import {
+  agentLivenessKey,
+  definitionKey,
+  memberKey,
+  instanceRegistrationKey,
+} from '../domain/discovery/keys.ts';
 
 const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
 
@@ -12,7 +17,7 @@ export async function measureRegistrations(access: EtcdAccess, count: number): P
   const put = (key: string, value: object) =>
     withDiscoveryEtcd(access, (client) => client.put(key).value(JSON.stringify(value)).exec());
   await put(memberKey(NODE), { podCidr: '127.18.0.0/16', instanceId: 'i-0bench', name: 'worker-9' });
-  await put(agentKey(NODE), { bootId: 'bench', at: new Date().toISOString() });
+  await put(agentLivenessKey(NODE), { bootId: 'bench', at: new Date().toISOString() });
   await put(definitionKey(SERVICE), { scheme: 'http', port: 8080 });
   const seconds: number[] = [];
   for (let number = 1; number <= count; number++) {

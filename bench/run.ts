@@ -1,6 +1,6 @@
 /** `npm run bench [-- name … --repeat n --json]`: runs benchmarks and updates `docs/benchmarks.md`. */
 import { parseArgs } from 'node:util';
-import { RELEASE } from '../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../domain/release.ts';
 import type { Bench } from './bench.ts';
 import { BENCHES } from './benches.ts';
 import { loadAverage, thisComputer } from './computer.ts';
@@ -35,7 +35,11 @@ async function measure(bench: Bench, repeat: number): Promise<BenchResult> {
   const before = loadAverage();
   const measurements = await bench.run({ repeat, say: (line) => say(`  ${line}`) });
   const seconds = Math.round((performance.now() - began) / 100) / 10;
-  const facts = { release: RELEASE, computer: thisComputer(), load: { before, after: loadAverage() } };
+  const facts = {
+    release: ZONEWRIGHT_VERSION,
+    computer: thisComputer(),
+    load: { before, after: loadAverage() },
+  };
   return { bench: bench.name, what: bench.what, startedAt, seconds, ...facts, measurements };
 }
 

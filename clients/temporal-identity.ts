@@ -1,6 +1,6 @@
 /** Checks that a zone's machines will trust the TLS certificate of Temporal or the zone proxy. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
-import { temporalForBorders, type ZonewrightContext } from '../connections/contexts.ts';
+import { borderTemporalEndpoint, type ZonewrightContext } from '../connections/contexts.ts';
 import { hostOfAddress } from '../connections/served-certificate.ts';
 import { DAY } from '../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
@@ -18,7 +18,7 @@ const EXPIRY_WARNING_DAYS = 14;
  * @throws {InvalidInput} if the machines would not trust the certificate
  */
 export async function assertTemporalTlsTrusted(context: ZonewrightContext): Promise<void> {
-  const places = [context.zoneProxy?.listen ?? temporalForBorders(context).address];
+  const places = [context.zoneProxy?.listen ?? borderTemporalEndpoint(context).address];
   const issues = await temporalTlsIssues(context, {
     places,
     timeoutMs: PLANNING_TIMEOUT_MS,
@@ -36,7 +36,7 @@ interface ProbeOptions {
 }
 
 const probeAllAddresses = (context: ZonewrightContext): ProbeOptions => ({
-  places: [temporalForBorders(context).address, context.zoneProxy?.listen].flatMap((one) => one ?? []),
+  places: [borderTemporalEndpoint(context).address, context.zoneProxy?.listen].flatMap((one) => one ?? []),
   timeoutMs: TIMEOUT_MS,
   unanswered: (issue) => [issue],
 });
@@ -46,7 +46,7 @@ export async function temporalTlsIssues(
   context: ZonewrightContext,
   { places, timeoutMs, unanswered }: ProbeOptions = probeAllAddresses(context),
 ): Promise<InputIssue[]> {
-  const { address, authority } = temporalForBorders(context);
+  const { address, authority } = borderTemporalEndpoint(context);
   const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
   const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
   const name = hostOfAddress(address);

@@ -22,7 +22,7 @@ export interface ZonewrightContext extends ContextFile {
 }
 
 /** The Temporal address and namespace that borders connect to, with the zone proxy's CA certificate if there is one. */
-export function temporalForBorders({ temporal, zoneProxy }: ContextFile) {
+export function borderTemporalEndpoint({ temporal, zoneProxy }: ContextFile) {
   const { address, namespace, fromMachines = address } = temporal;
   if (zoneProxy === undefined) return { address: fromMachines, namespace };
   const authority =

@@ -8,7 +8,7 @@ export const ACCESS_LEVELS = ['cluster-admin', 'edit', 'view'] as const;
 export type AccessLevel = (typeof ACCESS_LEVELS)[number];
 
 /** Returns the Kubernetes group for a user's client certificate. The group is bound to the level's ClusterRole. */
-export const accessGroup = (may: AccessLevel): string => `zonewright:${may}`;
+export const rbacGroupForAccessLevel = (may: AccessLevel): string => `zonewright:${may}`;
 
 export const accessUsersSchema = z.record(
   z.string().regex(/^[\w.@+-]{1,64}$/, 'a name of at most 64 letters, digits and ".@+-_"'),
@@ -48,7 +48,7 @@ export const accessRequestSignedText = ({ zone, publicKey }: Omit<AccessRequest,
   `${zone}\n${publicKey}`;
 
 /** Certificates for the requested public key, which give a user access to a zone for one hour. None is secret. */
-export interface AccessPass {
+export interface UserAccessCertificates {
   readonly person: string;
   readonly may: AccessLevel;
   /** When the certificates expire, in ISO 8601 format. */
@@ -62,7 +62,7 @@ export interface AccessPass {
 }
 
 /** The audit record of access certificates issued to a user. It is written before the user receives them. */
-export interface AccessAuditRecord extends Pick<AccessPass, 'person' | 'may' | 'expiresAt'> {
+export interface AccessAuditRecord extends Pick<UserAccessCertificates, 'person' | 'may' | 'expiresAt'> {
   readonly format: 1;
   readonly zone: string;
   readonly aws: string;

@@ -6,13 +6,13 @@
 import { type Agent, type AgentCertificate, nodeExecStart } from './machines/agent.ts';
 import { credentialsAgent } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
-import { hostRelay } from './machines/host-relay.ts';
+import { externalHostRelayAgent } from './machines/host-relay.ts';
 import { httpsAgent } from './machines/https.ts';
 import { LOG_AGENTS } from './machines/logs.ts';
 import { MONITORING_AGENTS } from './machines/monitoring.ts';
-import { nameServer } from './machines/names.ts';
-import { signIn } from './machines/sign-in.ts';
-import { ssh } from './machines/ssh.ts';
+import { dnsServerAgent } from './machines/names.ts';
+import { signInAgent } from './machines/sign-in.ts';
+import { sshdAgent } from './machines/ssh.ts';
 import { zoneWorker } from './machines/zone-worker.ts';
 import { nodeUser, projectorUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
 import { nodeName } from './pki/facts.ts';
@@ -59,7 +59,7 @@ export const AGENTS = {
       ],
     },
   },
-  ssh,
+  ssh: sshdAgent,
   presence: {
     on: ['worker'],
     program: 'agents/presence.ts',
@@ -112,9 +112,9 @@ export const AGENTS = {
   haproxy,
   'node-router': nodeRouter,
   https: httpsAgent,
-  'sign-in': signIn,
-  'host-relay': hostRelay,
-  names: nameServer,
+  'sign-in': signInAgent,
+  'host-relay': externalHostRelayAgent,
+  names: dnsServerAgent,
   'zone-worker': zoneWorker,
   ...MONITORING_AGENTS,
   ...LOG_AGENTS,

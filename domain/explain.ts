@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { formatActor } from './text/actors.ts';
+import { formatUserIdentity } from './text/actors.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
 import { escapeMarkdown } from './text/markdown.ts';
@@ -16,7 +16,7 @@ export interface OperationWait {
 }
 
 /** A question from an operation to the user. */
-export interface Question {
+export interface OperationQuestion {
   readonly id: string;
   readonly text: string;
   readonly choices: readonly string[];
@@ -25,7 +25,7 @@ export interface Question {
   readonly deadline: string;
 }
 
-export interface Decision {
+export interface AnsweredQuestion {
   readonly question: string;
   readonly choice: string;
   readonly actor: string;
@@ -80,7 +80,7 @@ export interface Explanation {
   readonly progress?: readonly string[];
   /** Activities that are being retried. The client adds them from Temporal. */
   readonly retries?: readonly ActivityRetry[];
-  readonly question?: Question;
+  readonly question?: OperationQuestion;
   readonly paused?: {
     readonly by: string;
     readonly byName?: string;
@@ -90,7 +90,7 @@ export interface Explanation {
   /** Why the operation can no longer be aborted; absent before its commit point. */
   readonly noReturn?: string;
   readonly youCan: readonly string[];
-  readonly decisions: readonly Decision[];
+  readonly decisions: readonly AnsweredQuestion[];
 }
 
 /** The result of the `progress` query. */
@@ -101,9 +101,9 @@ export interface OperationProgress {
 }
 
 /** The status that one run of an operation passes to the next at continue-as-new. */
-export interface CarriedStatus {
+export interface ContinueAsNewStatus {
   readonly steps: readonly StepView[];
-  readonly decisions: readonly Decision[];
+  readonly decisions: readonly AnsweredQuestion[];
   readonly questions: number;
 }
 
@@ -114,12 +114,12 @@ export const operationControlArgs = z.strictObject({
 });
 export const decideArgs = operationControlArgs.extend({ question: z.string(), choice: z.string() });
 
-export const pauseActor = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
+export const pausedByUser = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
   actor: by,
   ...(byName === undefined ? {} : { actorName: byName }),
 });
-export const formatPausingActor = (paused: NonNullable<Explanation['paused']>): string =>
-  formatActor(pauseActor(paused));
+export const formatPausedBy = (paused: NonNullable<Explanation['paused']>): string =>
+  formatUserIdentity(pausedByUser(paused));
 
 /**
  * The explanation as Markdown, for the Temporal UI's details.
@@ -140,7 +140,7 @@ export function explanationText(
   const { question, paused } = explanation;
   if (paused)
     lines.push(
-      `- paused by ${escape(formatPausingActor(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
+      `- paused by ${escape(formatPausedBy(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
     );
   if (question) {
     // The Temporal UI shows only the first lines, so do not repeat the question if the headline has it.

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { privateCidrSchema, httpProxySchema, patternSchema } from './zone/spec/fields.ts';
 
-export const hostsSchema = z
+export const externalHostsSectionSchema = z
   .strictObject({
     cidr: privateCidrSchema(8, 32, '192.168.10.0/24').meta({
       description:
@@ -25,14 +25,14 @@ export const hostsSchema = z
   });
 
 /** The format of an external host's id, used in place of an instance id. No EC2 instance id has 16 hex digits. */
-export const HOST_ID = { prefix: 'i-ffff', digits: 12 };
+export const EXTERNAL_HOST_ID_FORMAT = { prefix: 'i-ffff', digits: 12 };
 export const isExternalHostId = (id = ''): boolean =>
-  new RegExp(`^${HOST_ID.prefix}[0-9a-f]{${HOST_ID.digits}}$`).test(id);
+  new RegExp(`^${EXTERNAL_HOST_ID_FORMAT.prefix}[0-9a-f]{${EXTERNAL_HOST_ID_FORMAT.digits}}$`).test(id);
 
 /** Placeholders for the instance type and availability zone of a host. */
-export const HOST_PLACEHOLDERS = { instanceType: 'host', availabilityZone: 'outside' } as const;
+export const EXTERNAL_HOST_PLACEHOLDERS = { instanceType: 'host', availabilityZone: 'outside' } as const;
 
-export const hostSchema = z.strictObject({
+export const externalHostSchema = z.strictObject({
   id: z.string().refine(isExternalHostId, { error: 'the id of a non-EC2 host' }),
   address: z.ipv4('an IPv4 address'),
   /** The route target through which the VPC reaches the host and its pods. */
@@ -44,13 +44,15 @@ export const hostSchema = z.strictObject({
   tokenSha256: z.string().length(64),
   expiresAt: z.iso.datetime(),
 });
-export type Host = z.output<typeof hostSchema>;
+export type ExternalHost = z.output<typeof externalHostSchema>;
 
 /** The stored record that allows an external host to join. `prefix` is the part of the zone store that it can access. */
-export const hostJoinRecordSchema = hostSchema.omit({ via: true }).extend({ prefix: z.string() });
+export const externalHostInvitationSchema = externalHostSchema
+  .omit({ via: true })
+  .extend({ prefix: z.string() });
 
 /** Zone store keys of a host. `claim` holds the hash of the secret that the host registered with its token. */
-export function hostKeys(zone: string, id: string) {
+export function externalHostStoreKeys(zone: string, id: string) {
   const folder = `zones/${zone}/hosts/${id}/`;
   return { folder, invitation: `${folder}invitation`, claim: `${folder}claim` };
 }

@@ -19,18 +19,18 @@ export interface OutputReference<T = unknown> {
 }
 
 /** A plan in which any value may be the output of an earlier step. */
-export type Planned<T> = T extends string | number | boolean | null | undefined
+export type WithOutputReferences<T> = T extends string | number | boolean | null | undefined
   ? T | OutputReference<T>
   : T extends readonly (infer E)[]
-    ? readonly Planned<E>[] | (E extends string ? OutputReference<readonly E[]> : never)
-    : { readonly [P in keyof T]: Planned<T[P]> };
+    ? readonly WithOutputReferences<E>[] | (E extends string ? OutputReference<readonly E[]> : never)
+    : { readonly [P in keyof T]: WithOutputReferences<T[P]> };
 
 /** One step of a plan: a resource to create, and the steps that it depends on. */
 export type PlannedStep = {
   [K in Kind]: {
     readonly step: StepName<K>;
     readonly kind: K;
-    readonly plan: Planned<z.input<(typeof resources)[K]['plan']>>;
+    readonly plan: WithOutputReferences<z.input<(typeof resources)[K]['plan']>>;
     /** Steps that must be done first, beyond those whose outputs the plan uses. */
     readonly after?: readonly string[];
     /** Name tag, e.g. `zone03.prod.example.com-director`. */

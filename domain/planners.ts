@@ -8,7 +8,7 @@ import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
 import { applyOutlineOf, planApply } from './services/plan/apply.ts';
-import { buildChangeRequest, planRequiredChange } from './services/plan/change.ts';
+import { buildChangeRequest, planChangeOrThrow } from './services/plan/change.ts';
 import { planWithPrintedOptions } from './services/spec/deprecated.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
@@ -165,7 +165,7 @@ export const planners = {
     const zoneState = await sources.ground(request.zone);
     return planWithPrintedOptions(
       request,
-      (options) => planRequiredChange(buildChangeRequest(zoneState, { ...request, options }, running)),
+      (options) => planChangeOrThrow(buildChangeRequest(zoneState, { ...request, options }, running)),
       ({ spec }) => [spec],
     );
   },

@@ -5,7 +5,7 @@ import { isAnySandboxIndexReserved, releaseSandboxIndex, reservedSandboxIndex } 
 import { SandboxError } from './errors.ts';
 import { restoreKernelLimits } from './kernel-limits.ts';
 import { findLeftovers } from './leftovers.ts';
-import { loopDevicesBelow } from './machines/loop-devices.ts';
+import { loopDevicesInFolder } from './machines/loop-devices.ts';
 import { destroySandboxResources } from './machines/cleanup.ts';
 import { machinesFolder } from './machines/disk.ts';
 import { terminateProcesses, findSandboxProcesses } from './processes.ts';
@@ -68,7 +68,7 @@ export async function stopSandboxLocked(home: string): Promise<boolean> {
 }
 
 async function removeResources(home: string, index: number | undefined): Promise<void> {
-  for (const device of loopDevicesBelow(home)) await runCommand('losetup', ['--detach', `/dev/${device}`]);
+  for (const device of loopDevicesInFolder(home)) await runCommand('losetup', ['--detach', `/dev/${device}`]);
   await destroySandboxResources(home, index);
 }
 

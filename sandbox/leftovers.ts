@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs';
 import { instancesWithCgroups } from './machines/cgroups.ts';
 import { machinesFolder } from './machines/disk.ts';
-import { loopDevicesBelow } from './machines/loop-devices.ts';
+import { loopDevicesInFolder } from './machines/loop-devices.ts';
 import { mountPoints } from './machines/mount-points.ts';
-import { nspawnProcessesBelow, processesRootedBelow } from './machines/processes.ts';
+import { nspawnProcessesBelow, processesWithOverlayIn } from './machines/processes.ts';
 import { listNetworkNamespaces } from './network/destroy.ts';
 import { hostLinkName } from './network/names.ts';
 import { findSandboxProcesses } from './processes.ts';
 
-export interface SandboxTraces {
+export interface SandboxIdentifiers {
   readonly home: string;
   /** The sandbox index, which appears in its network names. Undefined if it never reserved one. */
   readonly index: number | undefined;
@@ -18,12 +18,12 @@ export interface SandboxTraces {
 }
 
 /** Returns one description per leftover resource. */
-export async function findLeftovers({ home, index, instances }: SandboxTraces): Promise<string[]> {
+export async function findLeftovers({ home, index, instances }: SandboxIdentifiers): Promise<string[]> {
   const cgroups = instancesWithCgroups().filter((id) => instances.includes(id));
   return [
     ...processesOf(home).map((pid) => `process ${pid}`),
     ...mountsBelow(home).map((point) => `mount ${point}`),
-    ...loopDevicesBelow(home).map((device) => `loop device ${device}`),
+    ...loopDevicesInFolder(home).map((device) => `loop device ${device}`),
     ...cgroups.map((id) => `cgroup zonewright-${id}`),
     ...(index === undefined ? [] : await networkLeftovers(index)),
   ];
@@ -33,7 +33,7 @@ export async function findLeftovers({ home, index, instances }: SandboxTraces): 
 function processesOf(home: string): number[] {
   const machines = machinesFolder(home);
   const marked = findSandboxProcesses(home).map(({ pid }) => pid);
-  return [...new Set([...marked, ...nspawnProcessesBelow(machines), ...processesRootedBelow(machines)])];
+  return [...new Set([...marked, ...nspawnProcessesBelow(machines), ...processesWithOverlayIn(machines)])];
 }
 
 async function networkLeftovers(index: number): Promise<string[]> {

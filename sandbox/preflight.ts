@@ -8,14 +8,14 @@ const GIB = 2 ** 30;
 const NEEDED_GIB = 3;
 const ALTERNATIVES = 'run "docker compose up sandbox-ui" or use real accounts instead';
 
-export interface HostFacts {
+export interface LocalSystemInfo {
   readonly platform: string;
   readonly uid: number | undefined;
   /** Free disk space for the sandbox's state folder. */
   readonly freeBytes: number;
 }
 
-export async function readHostFacts(home: string): Promise<HostFacts> {
+export async function readHostFacts(home: string): Promise<LocalSystemInfo> {
   let folder = home;
   while (!existsSync(folder)) folder = dirname(folder);
   const { bavail, bsize } = await statfs(folder);
@@ -23,7 +23,7 @@ export async function readHostFacts(home: string): Promise<HostFacts> {
 }
 
 /** @throws {SandboxError} unless the host runs Linux, the user is root and there is enough free disk space */
-export function assertHostRequirements({ platform, uid, freeBytes }: HostFacts, home: string): void {
+export function assertHostRequirements({ platform, uid, freeBytes }: LocalSystemInfo, home: string): void {
   if (platform !== 'linux') {
     throw new SandboxError(
       'not-linux',

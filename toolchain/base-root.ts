@@ -36,7 +36,7 @@ export const BASE_PACKAGES = [
 ];
 
 /** A clean Debian root file system with these packages. apt verifies them against the archive's signature. */
-export function debianRoot(name: string, packages: readonly string[]): Tool {
+export function debianRootFilesystem(name: string, packages: readonly string[]): Tool {
   const root: ToolPackage = {
     name,
     version: DEBIAN_SUITE,
@@ -52,4 +52,4 @@ export function debianRoot(name: string, packages: readonly string[]): Tool {
   };
 }
 
-export const baseRoot = debianRoot('base-root', BASE_PACKAGES);
+export const baseRootFilesystem = debianRootFilesystem('base-root', BASE_PACKAGES);

@@ -1,7 +1,7 @@
 /** The registry of external programs and files that images, the sandbox and the tests need. */
 import { addOns } from './add-ons.ts';
 import { argoRollouts } from './argo-rollouts.ts';
-import { baseRoot } from './base-root.ts';
+import { baseRootFilesystem } from './base-root.ts';
 import { chromium } from './chromium.ts';
 import { composeSpec } from './compose.ts';
 import { containerd, officialContainerd } from './containerd.ts';
@@ -13,7 +13,7 @@ import { exampleImages } from './example-images.ts';
 import { go } from './go.ts';
 import { helm } from './helm.ts';
 import { java } from './java.ts';
-import { kernelRoot } from './kernel-root.ts';
+import { rootFilesystemWithKernel } from './kernel-root.ts';
 import { kubernetesTools, SANDBOX_KUBERNETES } from './kubernetes.ts';
 import { maven } from './maven.ts';
 import { ministack } from './ministack.ts';
@@ -63,8 +63,8 @@ export const TOOLS = {
   node,
   'debian-packages': debianPackages,
   'test-packages': testPackages,
-  'base-root': baseRoot,
-  'kernel-root': kernelRoot,
+  'base-root': baseRootFilesystem,
+  'kernel-root': rootFilesystemWithKernel,
   qemu,
   containerd,
   'official-containerd': officialContainerd,

@@ -1,4 +1,4 @@
-import { BASE_PACKAGES, debianRoot } from './base-root.ts';
+import { BASE_PACKAGES, debianRootFilesystem } from './base-root.ts';
 
 /**
  * The packages of Debian 12's EC2 image that affect booting, disks, mounts and the network: see
@@ -28,4 +28,7 @@ const EC2_IMAGE_PACKAGES = [
 ];
 
 /** Like `base-root`, for machines that boot their own kernel. */
-export const kernelRoot = debianRoot('kernel-root', [...BASE_PACKAGES, ...EC2_IMAGE_PACKAGES]);
+export const rootFilesystemWithKernel = debianRootFilesystem('kernel-root', [
+  ...BASE_PACKAGES,
+  ...EC2_IMAGE_PACKAGES,
+]);

@@ -4,17 +4,17 @@
  */
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { noteDeprecated } from '../connections/deprecation.ts';
-import type { WorkerHost } from './host.ts';
+import type { WorkerTaskQueueKind } from './host.ts';
 
 /**
  * Adds `keeper` (the lock manager's task queue) to the hosts of an `aws` worker that was set up for release 0.1.0. Such a
  * setup is recognized by `temporal.fromMachines`, which 0.2.0 rejected. `--host` alone is not enough: later setups omit
  * `keeper` on purpose, because their `aws` role is not allowed to write locks.
  */
-export function withImpliedKeeper(
-  hosts: readonly WorkerHost[],
+export function withImpliedLockManagerQueue(
+  hosts: readonly WorkerTaskQueueKind[],
   context: Pick<ZonewrightContext, 'temporal'>,
-): readonly WorkerHost[] {
+): readonly WorkerTaskQueueKind[] {
   if (!hosts.includes('aws') || hosts.includes('keeper')) return hosts;
   if (context.temporal.fromMachines !== undefined) {
     noteDeprecated(

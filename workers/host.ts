@@ -32,8 +32,8 @@ import {
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
  */
-export const WORKER_HOSTS = ['workflows', 'aws', 'pki', 'keeper'] as const;
-export type WorkerHost = (typeof WORKER_HOSTS)[number];
+export const WORKER_TASK_QUEUE_KINDS = ['workflows', 'aws', 'pki', 'keeper'] as const;
+export type WorkerTaskQueueKind = (typeof WORKER_TASK_QUEUE_KINDS)[number];
 
 /** Settings of a worker, from its environment. */
 export const workerSettings = {
@@ -54,7 +54,7 @@ export type AnyActivities = Record<string, (...args: never[]) => Promise<unknown
 
 export interface WorkerProcessOptions {
   readonly context: ZonewrightContext;
-  readonly hosts: readonly WorkerHost[];
+  readonly hosts: readonly WorkerTaskQueueKind[];
   /** Wraps the activities before they are registered. Tests use it to run each activity twice. */
   readonly wrap?: (activities: AnyActivities) => AnyActivities;
   /** Overrides of the worker options. Tests use them to detect dead workers sooner. */
@@ -70,7 +70,7 @@ export interface WorkerProcessOptions {
 /** Creates the AWS clients for one task queue's worker, using a separate IAM role if the context names one for it. */
 const clientsOf = (
   context: ZonewrightContext,
-  host: Exclude<WorkerHost, 'workflows'>,
+  host: Exclude<WorkerTaskQueueKind, 'workflows'>,
   listeners: readonly RequestListener[] = [],
 ): Clients =>
   createAwsClients({
@@ -80,7 +80,7 @@ const clientsOf = (
   });
 
 async function activitiesOf(
-  host: WorkerHost,
+  host: WorkerTaskQueueKind,
   context: ZonewrightContext,
   { listeners }: WorkerTracing,
 ): Promise<AnyActivities> {
@@ -109,7 +109,7 @@ async function activitiesOf(
 }
 
 async function optionsOf(
-  host: WorkerHost,
+  host: WorkerTaskQueueKind,
   { context, wrap, options = {} }: WorkerProcessOptions,
   bundle: { readonly codePath: string },
   tracing: WorkerTracing,

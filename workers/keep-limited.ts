@@ -11,7 +11,7 @@ const INTERVAL_MS = 60_000;
  * @param limit enforces the quota, and returns the services that are over it
  * @param report updates the metric of those services; `undefined` if metrics are off
  */
-export async function runQuotaLoop(
+export async function runEtcdQuotaEnforcementLoop(
   limit: () => Promise<Readonly<Record<string, string>>>,
   report: ((services: readonly string[]) => void) | undefined,
   signal: AbortSignal,

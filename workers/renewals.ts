@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clients } from '../activities/cloud/aws/clients.ts';
-import { mustReadManifest } from '../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../activities/cloud/store/manifests.ts';
 import { putObject, readObject } from '../activities/cloud/store/objects.ts';
 import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
 import { deliverMetricGateSecrets } from '../activities/pki/gate-secrets.ts';
@@ -132,7 +132,7 @@ async function renew(
   // The machine can write this tag too, so it is checked against the zone's manifest.
   const zone = object?.tags[`${TAG_PREFIX}zone`] ?? '';
   const { bucket, key } = name;
-  const { manifest } = await mustReadManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
+  const { manifest } = await readManifestOrThrow(clients.s3, { bucket, key: manifestKey(zone) }, signal);
   const entry = manifest.made.find(({ kind, ref }) => kind === 'machine-certificates' && ref?.id === key);
   if (object === undefined || entry === undefined)
     throw new ZonewrightError(

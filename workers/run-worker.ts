@@ -1,10 +1,11 @@
 import { parseArgs } from 'node:util';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
-import { withImpliedKeeper } from './deprecated-hosts.ts';
-import { WORKER_HOSTS, runWorkers, type WorkerHost } from './host.ts';
+import { withImpliedLockManagerQueue } from './deprecated-hosts.ts';
+import { WORKER_TASK_QUEUE_KINDS, runWorkers, type WorkerTaskQueueKind } from './host.ts';
 
-const isHost = (name: string): name is WorkerHost => (WORKER_HOSTS as readonly string[]).includes(name);
+const isHost = (name: string): name is WorkerTaskQueueKind =>
+  (WORKER_TASK_QUEUE_KINDS as readonly string[]).includes(name);
 
 /**
  * Runs a Temporal worker process until it is signalled to stop: `zonewright worker` and `node workers/main.ts`. Its connections
@@ -16,7 +17,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      host: { type: 'string', default: WORKER_HOSTS.join(',') },
+      host: { type: 'string', default: WORKER_TASK_QUEUE_KINDS.join(',') },
       'take-over': { type: 'boolean', default: false },
       metrics: { type: 'string' },
       record: { type: 'string' },
@@ -26,7 +27,7 @@ export async function run(args: readonly string[]): Promise<void> {
   if (!hosts.every(isHost)) {
     throw new ClientError(
       EXIT.usage,
-      `invalid --host "${values.host}": expected one or more of ${WORKER_HOSTS.join(', ')}`,
+      `invalid --host "${values.host}": expected one or more of ${WORKER_TASK_QUEUE_KINDS.join(', ')}`,
     );
   }
   if (values.record !== undefined) process.env['ZONEWRIGHT_RECORD'] = values.record;
@@ -34,7 +35,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const context = loadContext();
   await runWorkers({
     context,
-    hosts: withImpliedKeeper(hosts, context),
+    hosts: withImpliedLockManagerQueue(hosts, context),
     takesOver: values['take-over'],
     metrics,
   });

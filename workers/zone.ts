@@ -9,7 +9,7 @@ import { withMutationCheck } from '../activities/cloud/aws/mutation-check.ts';
 import { etcdQuotaMetric } from '../activities/cloud/aws/request-metrics.ts';
 import { fenceReader, LONGEST_REQUEST_MS, cachedLeaseChecks } from '../activities/cloud/fences.ts';
 import { enforceCoordinationQuota } from '../activities/service/coordination-quota.ts';
-import { syncHostGroups } from '../activities/service/host-groups.ts';
+import { syncPlacementHostNames } from '../activities/service/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
 import { openMachineStore } from '../agents/host/store.ts';
 import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
@@ -20,7 +20,7 @@ import { reasonOf } from '../domain/failures/failure.ts';
 import { RESOURCE_SECRETS_ID } from '../domain/zone/kubernetes/resource-secrets.ts';
 import { GateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
-import { runQuotaLoop } from './keep-limited.ts';
+import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
 import { writeLog, stepLogInterceptor } from './log.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
@@ -105,12 +105,12 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerOptions = {}): 
   });
   writeLog({ level: 'INFO', message: 'worker ready', queue: taskQueue });
   const ended = new AbortController();
-  void runQuotaLoop(
+  void runEtcdQuotaEnforcementLoop(
     () => enforceCoordinationQuota(access.discovery),
     isMonitored(config) ? etcdQuotaMetric(Runtime.instance().metricMeter) : undefined,
     ended.signal,
   );
-  void syncHostGroups(access, ended.signal, (error) =>
+  void syncPlacementHostNames(access, ended.signal, (error) =>
     writeLog({
       level: 'WARN',
       message: "cannot update the services' host lists in the discovery etcd",

@@ -14,9 +14,9 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
-import { earliestNow } from '../runtime/clock.ts';
+import { minOfLocalAndTemporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
@@ -78,7 +78,7 @@ export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'poll
     );
     const [wrong] = (await Promise.all(queries)).filter((one) => one !== undefined);
     if (wrong !== undefined) throw new NotYet(wrong, pollMs);
-    const leftMs = Date.parse(forgottenAt) - earliestNow();
+    const leftMs = Date.parse(forgottenAt) - minOfLocalAndTemporalNow();
     if (leftMs > 0) throw new NotYet(`resolvers may cache the old answer until ${forgottenAt}`, leftMs);
     return { nameServers };
   }),
@@ -122,7 +122,7 @@ export const environmentDnsQueries = (
     'find the DNS records that point at the zone',
     async ({ bucket, zone, names }: ZoneRecordsQuery): Promise<LiveDnsRecords> => {
       const signal = Context.current().cancellationSignal;
-      const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
+      const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
       return findLiveRecords(manifest, dnsRecordSources(route53, dns, signal), names);
     },
   ),

@@ -165,7 +165,7 @@ type EnvironmentNamesRef = RefOf<'environment-names'>;
  * Handler that points the environment's DNS records at a zone. The current records show whether the step is done.
  * Route 53 applies a batch atomically and only deletes exact matches, so a concurrent change is never overwritten.
  */
-export function environmentNamesHandler({
+export function environmentDnsRecordsHandler({
   route53,
 }: Pick<Clients, 'route53'>): ResourceHandler<EnvironmentNamesPlan, EnvironmentNamesRef> {
   const currentRecords = async (

@@ -19,7 +19,7 @@ import {
   tagsOfMetadata,
   listObjectVersions,
 } from '../cloud/store/objects.ts';
-import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
@@ -147,7 +147,7 @@ export const snapshotCopyHandler = (
 
   async leftovers(scope, { signal }) {
     const isCopy = (key: string) => key.endsWith('/restore.db');
-    const mine = await objectsInScope(s3, store, 'machines/', isCopy, scope, signal);
+    const mine = await listObjectsInSweepScope(s3, store, 'machines/', isCopy, scope, signal);
     return mine.map(({ key, versionId, tags }) => toLeftoverResource({ id: key, versionId }, tags));
   },
 });

@@ -58,7 +58,7 @@ export const etcdMemberHandler = (etcdOf: EtcdAccessLookup): ResourceHandler<Pla
   },
 
   async remove(_ref, plan, { signal }) {
-    if (plan) await removeMemberAndOwner(etcdOf(plan.cluster), plan, signal);
+    if (plan) await removeEtcdMemberAndOwnerKey(etcdOf(plan.cluster), plan, signal);
   },
 
   leftovers: 'with its parent',
@@ -104,7 +104,7 @@ async function describeMember(
  *
  * @throws {ZonewrightError} `GateFailed` if quorum would be lost
  */
-export const removeMemberAndOwner = (
+export const removeEtcdMemberAndOwnerKey = (
   access: EtcdAccess,
   member: EtcdMembership,
   signal: AbortSignal,
@@ -144,7 +144,7 @@ export const etcdVoterHandler = (
   },
 
   async remove(_ref, plan, { signal }) {
-    if (plan) await removeMemberAndOwner(etcdOf(plan.cluster), plan, signal);
+    if (plan) await removeEtcdMemberAndOwnerKey(etcdOf(plan.cluster), plan, signal);
   },
 
   leftovers: 'with its parent',

@@ -8,7 +8,7 @@ import {
   type EtcdAccess,
   type EtcdAccessLookup,
 } from '../cloud/etcd/client.ts';
-import { removeMemberAndOwner } from './member-handlers.ts';
+import { removeEtcdMemberAndOwnerKey } from './member-handlers.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export type { EtcdAccess } from '../cloud/etcd/client.ts';
@@ -64,6 +64,6 @@ async function checkHealth(client: Etcd3, expected: number | undefined): Promise
 export const etcdMemberMutations = (etcdFor: EtcdAccessLookup) => ({
   /** Removes an etcd member, whatever added it, after checking quorum again. Succeeds if it is already gone. */
   'etcd.remove': asActivity('remove an etcd member', (member: EtcdMembership) =>
-    removeMemberAndOwner(etcdFor(member.cluster), member, Context.current().cancellationSignal),
+    removeEtcdMemberAndOwnerKey(etcdFor(member.cluster), member, Context.current().cancellationSignal),
   ),
 });

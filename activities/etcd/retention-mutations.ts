@@ -8,7 +8,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { deleteVersion, putObject, putOnce, listObjectVersions } from '../cloud/store/objects.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import { removeBackup } from './backup-handlers.ts';
-import { earliestNow, temporalNow } from '../runtime/clock.ts';
+import { minOfLocalAndTemporalNow, temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 interface BackupFolder {
@@ -76,7 +76,7 @@ async function removeOldBackups(
   let expired: readonly Backup[] = [];
   await changeRetention(store, zone, async (record) => {
     // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
-    const backups = await readBackups(store, zone, earliestNow());
+    const backups = await readBackups(store, zone, minOfLocalAndTemporalNow());
     const rules = alsoKeep === undefined ? record.rules : mergeRetentionRules(record.rules, alsoKeep);
     const { remove } = planRetention(backups, { ...record, rules }, Math.max(Date.now(), temporalNow()));
     expired = backups.filter(({ backup }) => remove.includes(backup)).toReversed();

@@ -9,7 +9,7 @@ import {
   connectEtcd,
   getMemberStatus,
   withEtcdVoters,
-  toEtcdNotYet,
+  toRetryableEtcdError,
   type EtcdAccess,
 } from '../cloud/etcd/client.ts';
 import { hashAtRevision, countKeysAtRevision } from './state.ts';
@@ -49,7 +49,7 @@ export const writeSnapshotMarker = (access: EtcdAccess): Promise<SnapshotMarker>
       const { revision } = (await client.put(NONCE_KEY).value(value)).header;
       return { nonce: { key: NONCE_KEY, value, revision }, revision, alarms: [] };
     },
-    toEtcdNotYet('etcd', access, DELAY_MS),
+    toRetryableEtcdError('etcd', access, DELAY_MS),
   );
 
 /**

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import { NotYet } from '../../domain/errors.ts';
-import { isAdoption, owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
+import { isAdoptZoneRequest, owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
   fenceOf,
   isLockHeld,
@@ -12,7 +12,7 @@ import {
   type LockObservations,
   type LockHolder,
   type LockState,
-  type Liveness,
+  type OperationLiveness,
 } from '../../domain/lock/leases.ts';
 import type { ReconcileLockInput, ReconcileLockResult } from '../../domain/lock/messages.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
@@ -67,7 +67,7 @@ export const lockManagerMutations = (
           const present = requests.filter(
             (one) => holdsLock(holding, one) || !staleEpochReason(holding, one, namespace),
           );
-          if (isForeign(holding, namespace) && !present.some(isAdoption))
+          if (isForeign(holding, namespace) && !present.some(isAdoptZoneRequest))
             return managedElsewhere(holding, requests);
           const found = await currentLiveness(holders, present);
           awaitEnd(ending, found);
@@ -88,7 +88,7 @@ export const lockManagerMutations = (
       const { holding } = await readLockRecord(s3, bucket, zone, signalOf());
       const open = { ...holding, holders: holding.holders.filter((one) => !isServiceLockRevoked(one)) };
       const isOurs = !isForeign(holding, await getNamespaceId(temporal));
-      const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, Liveness>();
+      const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, OperationLiveness>();
       const hasChanged =
         isOurs && open.holders.length > 0 && nextLockState(open, [], { lives, at: '' }) !== open;
       if (!isLockHeld(holding) || hasChanged) return;

@@ -6,7 +6,7 @@ import {
   LOCK_MANAGER_MESSAGES,
   LOCK_MANAGER_WORKFLOW_TYPE,
   type LockReply,
-  type LockRelease,
+  type LockReleaseRequest,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
@@ -38,7 +38,7 @@ export const lockRequestMutations = (
   /** Tells the lock manager that the operation is about to end and no longer needs its lease. */
   'keeper.release': asActivity(
     'release a lease',
-    ({ zone, ...release }: LockRelease & { readonly zone: string }) =>
+    ({ zone, ...release }: LockReleaseRequest & { readonly zone: string }) =>
       signalLockManager(temporal, zone, LOCK_MANAGER_MESSAGES.release, release),
   ),
 });

@@ -5,7 +5,7 @@ import {
   type WorkflowHandle,
 } from '@temporalio/client';
 import proto from '@temporalio/proto';
-import type { LockRequest, LockHolder, Liveness } from '../../domain/lock/leases.ts';
+import type { LockRequest, LockHolder, OperationLiveness } from '../../domain/lock/leases.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 
@@ -21,7 +21,7 @@ type Known = LockHolder & Partial<Pick<LockRequest, 'under'>>;
 export async function getOperationLiveness(
   temporal: Client,
   operations: readonly Known[],
-): Promise<ReadonlyMap<string, Liveness>> {
+): Promise<ReadonlyMap<string, OperationLiveness>> {
   const lives = operations.map(async (one) => [one.operation, await livenessOf(temporal, one)] as const);
   return new Map(await Promise.all(lives));
 }
@@ -29,7 +29,7 @@ export async function getOperationLiveness(
 async function livenessOf(
   temporal: Client,
   { operation, workflowId, firstRunId, under }: Known,
-): Promise<Liveness> {
+): Promise<OperationLiveness> {
   if (operation !== operationIdOf(workflowId, firstRunId)) return 'ended';
   const describe = (runId?: string) => temporal.workflow.getHandle(workflowId, runId).describe();
   try {
@@ -50,7 +50,7 @@ async function livenessOf(
   }
 }
 
-const endOf = ({ status }: WorkflowExecutionDescription): Liveness =>
+const endOf = ({ status }: WorkflowExecutionDescription): OperationLiveness =>
   ORDERLY_ENDINGS.includes(status.name) ? 'ended' : 'lost';
 
 const wasReset = ({ raw }: WorkflowExecutionDescription): boolean =>
@@ -60,16 +60,18 @@ const wasReset = ({ raw }: WorkflowExecutionDescription): boolean =>
 export async function markAbandonedAsLost(
   temporal: Client,
   holders: readonly LockHolder[],
-  lives: ReadonlyMap<string, Liveness>,
+  lives: ReadonlyMap<string, OperationLiveness>,
   quietMs: number,
-): Promise<ReadonlyMap<string, Liveness>> {
+): Promise<ReadonlyMap<string, OperationLiveness>> {
   const ended = holders.filter(({ operation }) => lives.get(operation) === 'ended');
-  const lost = ended.map(async ({ operation, workflowId, firstRunId }): Promise<[string, Liveness][]> => {
-    const runs = await runsFrom(temporal, workflowId, firstRunId);
-    const histories = runs.map((run) => temporal.workflow.getHandle(workflowId, run).fetchHistory());
-    const events = (await Promise.all(histories)).map((history) => history.events ?? []);
-    return mayHaveRequestsInFlight(events, quietMs) ? [[operation, 'lost']] : [];
-  });
+  const lost = ended.map(
+    async ({ operation, workflowId, firstRunId }): Promise<[string, OperationLiveness][]> => {
+      const runs = await runsFrom(temporal, workflowId, firstRunId);
+      const histories = runs.map((run) => temporal.workflow.getHandle(workflowId, run).fetchHistory());
+      const events = (await Promise.all(histories)).map((history) => history.events ?? []);
+      return mayHaveRequestsInFlight(events, quietMs) ? [[operation, 'lost']] : [];
+    },
+  );
   return new Map([...lives, ...(await Promise.all(lost)).flat()]);
 }
 

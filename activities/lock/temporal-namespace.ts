@@ -1,7 +1,7 @@
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
 import { staleEpochReason } from '../../domain/lock/epoch.ts';
-import type { LockRequest, LockHolder, LockState, Liveness } from '../../domain/lock/leases.ts';
+import type { LockRequest, LockHolder, LockState, OperationLiveness } from '../../domain/lock/leases.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
@@ -41,7 +41,7 @@ export const staleOperationDetector = ({ s3 }: Pick<Clients, 's3'>, temporal: Cl
      * Only lock holders get time to close; a queued operation would be granted a lease during that time.
      */
     async withEnded(
-      lives: ReadonlyMap<string, Liveness>,
+      lives: ReadonlyMap<string, OperationLiveness>,
       { holders, closingMs }: Closing,
       signal: AbortSignal,
     ) {

@@ -1,5 +1,5 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { hostKeys } from '../../domain/hosts.ts';
+import { externalHostStoreKeys } from '../../domain/hosts.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
@@ -10,7 +10,7 @@ import {
   putObject,
   readObject,
 } from '../cloud/store/objects.ts';
-import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
@@ -20,12 +20,12 @@ import type { StoreSettings } from '../store/document-handler.ts';
  * Handler for the invitation of a host: the zone store object that allows a non-EC2 machine to join the zone. Borders
  * serve a host only while its invitation exists.
  */
-export const hostHandler = (
+export const externalHostHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket }: StoreSettings,
 ): ResourceHandler<PlanOf<'host'>, RefOf<'host'>> => ({
   async describe({ zone, id, address }, { owner, signal }) {
-    const object = await readObject(s3, { bucket, key: hostKeys(zone, id).invitation }, signal);
+    const object = await readObject(s3, { bucket, key: externalHostStoreKeys(zone, id).invitation }, signal);
     if (object === undefined) return [];
     return [
       {
@@ -41,7 +41,7 @@ export const hostHandler = (
     const { id, address } = invitation;
     await putObject(
       s3,
-      { bucket, key: hostKeys(zone, id).invitation },
+      { bucket, key: externalHostStoreKeys(zone, id).invitation },
       JSON.stringify({ format: 1, ...invitation }),
       { ifNew: true },
       { tags, signal },
@@ -51,13 +51,13 @@ export const hostHandler = (
 
   /** Deletes the host's invitation before the record that it was used, so that it can never be used a second time. */
   async remove({ zone, id }, _plan, { signal }) {
-    const { invitation, folder } = hostKeys(zone, id);
+    const { invitation, folder } = externalHostStoreKeys(zone, id);
     for (const prefix of [invitation, folder]) await deletePrefixes(s3, bucket, [prefix], signal);
   },
 
   async leftovers(scope, { signal }) {
     const prefix = 'zone' in scope ? `zones/${scope.zone}/hosts/` : 'zones/';
-    const mine = await objectsInScope(
+    const mine = await listObjectsInSweepScope(
       s3,
       bucket,
       prefix,
@@ -73,7 +73,8 @@ export const hostHandler = (
 
   async pending({ zone, id }, { address, expiresAt }, { signal }) {
     const isLate = temporalNow() > Date.parse(expiresAt);
-    if (await readObject(s3, { bucket, key: hostKeys(zone, id).claim }, signal)) return undefined;
+    if (await readObject(s3, { bucket, key: externalHostStoreKeys(zone, id).claim }, signal))
+      return undefined;
     if (!isLate) return `waiting until ${formatTime(expiresAt)} for the join script to be run on ${address}`;
     throw new ZonewrightError(
       'GateFailed',

@@ -15,7 +15,7 @@ import { capDownMachines } from '../../domain/zone/state/health.ts';
 import { machineNames, manifestKey, resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
 import {
   directorsOf,
-  knownProblemKeys,
+  unhealthyInstanceKeys,
   NO_INSTANCE_STATE,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
@@ -122,7 +122,7 @@ export const machineQueries = (
           const observed = await checkMachines(input, signal);
           names ??= JSON.stringify(observed.names);
           const hasChanged =
-            knownProblemKeys(observed).join() !== known || JSON.stringify(observed.names) !== names;
+            unhealthyInstanceKeys(observed).join() !== known || JSON.stringify(observed.names) !== names;
           const left = end - Date.now();
           if (!observed.active) return observed;
           if (hasChanged || left <= 0) return { ...observed, active: await isApproved(input, signal) };

@@ -6,7 +6,7 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { CORDONED_BY_ANNOTATION } from '../../domain/resources/node-cordon.ts';
 import { OUT_OF_SERVICE_TAINT } from '../../domain/resources/node-out-of-service.ts';
-import { runsPods, NO_PODS_LABEL } from '../../domain/zone/spec/node-labels.ts';
+import { nodeAcceptsPods, NO_PODS_LABEL } from '../../domain/zone/spec/node-labels.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
@@ -25,7 +25,7 @@ import {
   type ReplacementNodes,
 } from '../cloud/kubernetes/placements.ts';
 import { podNameOf, listPodsOnNode, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
-import { syncWorkerPortAddresses } from '../cloud/kubernetes/worker-ports.ts';
+import { syncHostPortIngressIps } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'node'>;
@@ -79,13 +79,13 @@ export function nodeAdmissionHandler(
       const because = nodeNotReadyReason(node);
       if (because !== undefined)
         throw new NotYet(`waiting for node "${plan.node}" to be ready: ${because}`, pollMs);
-      const own = runsPods(plan.labels) ? [] : [{ key: NO_PODS_LABEL, effect: 'NoSchedule' }];
+      const own = nodeAcceptsPods(plan.labels) ? [] : [{ key: NO_PODS_LABEL, effect: 'NoSchedule' }];
       await patchNode(access, node, { labels: plan.labels, taints: [...otherTaints(node), ...own] }, signal);
       return { id: nodeUid(node) };
     },
 
     async complete(ref, _plan, { signal }) {
-      await syncWorkerPortAddresses(connectKubernetes(access, signal));
+      await syncHostPortIngressIps(connectKubernetes(access, signal));
       return ref;
     },
 

@@ -5,8 +5,8 @@ import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 import type { temporal } from '@temporalio/proto';
 import { z } from 'zod';
 import type { InterruptedOperation } from '../../domain/operations/terminated.ts';
-import type { CarriedStatus, StepView } from '../../domain/explain.ts';
-import { operationFolder, runStateName } from '../../domain/store/operation-text.ts';
+import type { ContinueAsNewStatus, StepView } from '../../domain/explain.ts';
+import { operationFolder, continueAsNewStateName } from '../../domain/store/operation-text.ts';
 import { firstRunOf, operationIdOfRun, workflowIdOf } from '../../domain/operations/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
@@ -17,7 +17,7 @@ import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts
 import type { Clients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
-import { mustReadPages, planStore } from '../cloud/store/plans.ts';
+import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -33,7 +33,7 @@ interface CleanUpInput {
 /** Writes the final records of operations that were terminated or timed out before they could write their own. */
 export const cleanUpMutations = (
   { s3 }: Pick<Clients, 's3'>,
-  handlers: RootResourceHandlers,
+  handlers: VpcAndRoleHandlers,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => {
@@ -80,12 +80,12 @@ export const cleanUpMutations = (
   async function pastOf(
     operation: string,
     earlier: OperationInput['earlier'],
-  ): Promise<Pick<CarriedStatus, 'decisions' | 'steps'>> {
+  ): Promise<Pick<ContinueAsNewStatus, 'decisions' | 'steps'>> {
     if (earlier === undefined) return { decisions: [], steps: [] };
-    const text = { operation, of: runStateName(earlier.runs) };
+    const text = { operation, of: continueAsNewStateName(earlier.runs) };
     const signal = Context.current().cancellationSignal;
-    const left = await mustReadPages(planStore(s3, bucket), text, earlier.pages, signal);
-    return (JSON.parse(left) as { readonly account: CarriedStatus }).account;
+    const left = await readAllTextPagesOrThrow(planStore(s3, bucket), text, earlier.pages, signal);
+    return (JSON.parse(left) as { readonly account: ContinueAsNewStatus }).account;
   }
 
   return {
@@ -105,7 +105,12 @@ export const cleanUpMutations = (
           if (found.length === most) return found;
         }
         const signal = Context.current().cancellationSignal;
-        const others = await findForgottenOperations(handlers, temporal, { s3, bucket, environment }, signal);
+        const others = await findExpiredOpsWithLeftovers(
+          handlers,
+          temporal,
+          { s3, bucket, environment },
+          signal,
+        );
         return [...found, ...others].slice(0, most);
       },
     ),
@@ -134,7 +139,7 @@ async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise
  * Handlers for VPCs and IAM roles. An operation without a zone (an image bake) creates these first and deletes them
  * last, so one of them exists whenever the operation has left anything behind.
  */
-export type RootResourceHandlers = Pick<ResourceHandlers, 'vpc' | 'role'>;
+export type VpcAndRoleHandlers = Pick<ResourceHandlers, 'vpc' | 'role'>;
 
 interface SearchScope {
   readonly s3: S3Client;
@@ -143,8 +148,8 @@ interface SearchScope {
 }
 
 /** Finds operations that left resources outside any zone and are no longer known to Temporal. */
-export async function findForgottenOperations(
-  handlers: RootResourceHandlers,
+export async function findExpiredOpsWithLeftovers(
+  handlers: VpcAndRoleHandlers,
   temporal: Client,
   where: SearchScope,
   signal: AbortSignal,

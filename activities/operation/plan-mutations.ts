@@ -25,11 +25,11 @@ import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { describeBackup } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
-import { requireBordersSupportOperation, mustHaveUsableImages } from '../cloud/store/releases.ts';
-import { mustReadPages, mustReadPlan, type PlanStore } from '../cloud/store/plans.ts';
-import { mustReadServices, readActiveZoneState } from '../cloud/store/services.ts';
+import { requireBordersSupportOperation, assertImagesCanJoinZone } from '../cloud/store/releases.ts';
+import { readAllTextPagesOrThrow, readPlanOrThrow, type PlanStore } from '../cloud/store/plans.ts';
+import { readServicesSpecOrThrow, readActiveZoneState } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
@@ -44,7 +44,7 @@ export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
 }
 
 /** Checks that reject an operation which the zone's machines could not carry out. */
-export interface PlanChecks {
+export interface MachineCompatibilityChecks {
   readonly beforePlanning: (
     type: PlannedOperation,
     input: { readonly zone?: string; readonly machine?: string },
@@ -52,7 +52,11 @@ export interface PlanChecks {
   readonly afterPlanning: (zone: string, plan: unknown) => Promise<void>;
 }
 
-export const planMutations = (store: PlanStore, dependencies: PlannerDependencies, checks?: PlanChecks) => ({
+export const planMutations = (
+  store: PlanStore,
+  dependencies: PlannerDependencies,
+  checks?: MachineCompatibilityChecks,
+) => ({
   /**
    * Computes an operation's plan once and stores it. Later calls return the stored plan, even on a worker of another
    * release, so the approved plan is the one that runs.
@@ -65,7 +69,12 @@ export const planMutations = (store: PlanStore, dependencies: PlannerDependencie
     const plannerInput =
       'pages' in input
         ? JSON.parse(
-            await mustReadPages(store, { operation, of: planInputTextName(request) }, input.pages, signal),
+            await readAllTextPagesOrThrow(
+              store,
+              { operation, of: planInputTextName(request) },
+              input.pages,
+              signal,
+            ),
           )
         : input;
     await checks?.beforePlanning(type, plannerInput);
@@ -82,7 +91,10 @@ export const planMutations = (store: PlanStore, dependencies: PlannerDependencie
     await pMap(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);
     await store.write(planSourcesKey(operation), inputsHash, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
-    return textPageAt(planJsonAtPath(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);
+    return textPageAt(
+      planJsonAtPath(isFirst ? text : await readPlanOrThrow(store, operation, signal), part),
+      0,
+    );
   }),
 });
 
@@ -136,9 +148,9 @@ export const createPlannerDependencies = (
     userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
     sources: {
       manifest: async (zone) =>
-        (await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signalOf())).manifest,
+        (await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signalOf())).manifest,
       ground: (zone) => readActiveZoneState(s3, { bucket, zone }, signalOf()),
-      services: (services) => mustReadServices(s3, { bucket, services }, signalOf()),
+      services: (services) => readServicesSpecOrThrow(s3, { bucket, services }, signalOf()),
       recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackup(s3, { bucket, zone, backup }, signalOf()),
     },
@@ -146,7 +158,10 @@ export const createPlannerDependencies = (
 };
 
 /** Creates the compatibility checks that the CLI also runs, since schedules and the Temporal UI bypass the CLI. */
-export const createPlanChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: string): PlanChecks => ({
+export const createCompatibilityChecks = (
+  clients: Pick<Clients, 'ec2' | 's3'>,
+  bucket: string,
+): MachineCompatibilityChecks => ({
   async beforePlanning(type, { zone, machine }) {
     // A new zone has no border yet, and its image is checked with the plan.
     if (zone === undefined || type === 'CreateZone') return;
@@ -158,5 +173,5 @@ export const createPlanChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: s
     );
   },
   afterPlanning: (zone, plan) =>
-    mustHaveUsableImages(clients, zone, imagesToLaunch(plan), Context.current().cancellationSignal),
+    assertImagesCanJoinZone(clients, zone, imagesToLaunch(plan), Context.current().cancellationSignal),
 });

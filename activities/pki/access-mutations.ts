@@ -3,12 +3,12 @@ import type { HttpRequest } from '@smithy/types';
 import { Context } from '@temporalio/activity';
 import {
   accessRequestSchema,
-  accessGroup,
+  rbacGroupForAccessLevel,
   accessAuditRecordKey,
   accessRequestSignedText,
   IDENTITY_PROOF_HEADER,
   type AccessRequest,
-  type AccessPass,
+  type UserAccessCertificates,
   type AccessAuditRecord,
   type AccessUsers,
 } from '../../domain/access.ts';
@@ -37,7 +37,7 @@ export const accessMutations = (
    * Verifies the user's AWS identity, issues Kubernetes and SSH certificates valid for one hour, and writes an audit
    * record. A retry returns and records the same certificates.
    */
-  'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<AccessPass> => {
+  'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<UserAccessCertificates> => {
     const request = parse(accessRequestSchema, raw, 'the request for access');
     const { info, cancellationSignal: signal } = Context.current();
     const aws = await callerOf(clients.sts, request, signal);
@@ -77,13 +77,13 @@ function sign(
   { person, may, serial, issuedAt, expiresAt }: AccessAuditRecord,
   publicKey: string,
   [kubernetes, sshPeople, sshHosts]: readonly [Authority, Authority, Authority],
-): AccessPass {
+): UserAccessCertificates {
   const notBefore = backdatedNotBefore(new Date(issuedAt));
   const to = new Date(expiresAt);
   const profile = {
     id: person,
     commonName: person,
-    organization: accessGroup(may),
+    organization: rbacGroupForAccessLevel(may),
     dnsNames: [],
     ipAddresses: [],
     usages: ['client'],

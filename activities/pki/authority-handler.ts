@@ -18,7 +18,7 @@ import {
   putObject,
   listObjectVersions,
 } from '../cloud/store/objects.ts';
-import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { seal } from '../cloud/store/sealing.ts';
 import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
@@ -101,7 +101,7 @@ export const authorityHandler = (
   async leftovers(scope, { signal }) {
     const prefix = 'zone' in scope ? `zones/${scope.zone}/` : 'zones/';
     const isAuthority = (key: string) => /\/pki\/[^/]+\/(certificate\.pem|key\.sealed)$/.test(key);
-    const mine = await objectsInScope(s3, bucket, prefix, isAuthority, scope, signal);
+    const mine = await listObjectsInSweepScope(s3, bucket, prefix, isAuthority, scope, signal);
     const folders = new Map(mine.map(({ key, tags }) => [folderOf(key), tags]));
     return [...folders].map(([folder, tags]) =>
       toLeftoverResource({ id: `${folder}certificate.pem`, fingerprint: '' }, tags),

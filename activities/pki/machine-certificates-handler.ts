@@ -11,7 +11,7 @@ import {
   readObject,
   listObjectVersions,
 } from '../cloud/store/objects.ts';
-import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import { parseCertificate } from './certificate.ts';
@@ -92,7 +92,7 @@ export const machineCertificatesHandler = (
 
   async leftovers(scope, { signal }) {
     const isResult = (key: string) => key.endsWith('/certificates.json');
-    const mine = await objectsInScope(clients.s3, bucket, 'machines/', isResult, scope, signal);
+    const mine = await listObjectsInSweepScope(clients.s3, bucket, 'machines/', isResult, scope, signal);
     return mine.map(({ key, tags }) => toLeftoverResource({ id: key, serials: [] }, tags));
   },
 });

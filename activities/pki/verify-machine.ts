@@ -12,7 +12,7 @@ import { placeMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { requireOutput } from '../../domain/plan.ts';
 
@@ -30,7 +30,7 @@ export async function verifyMachineIdentity(
   { zone = '', operation, step }: Owner,
   signal: AbortSignal,
 ): Promise<void> {
-  const { manifest } = await mustReadManifest(s3, { bucket: plan.bucket, key: manifestKey(zone) }, signal);
+  const { manifest } = await readManifestOrThrow(s3, { bucket: plan.bucket, key: manifestKey(zone) }, signal);
   if (manifest.operation !== operation)
     throw foreign(plan, `zone "${zone}" is held by "${manifest.operation ?? ''}"`);
   const { profileName, ...expected } = expectedIdentity(manifest, step, plan);

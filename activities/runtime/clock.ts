@@ -31,4 +31,4 @@ export const activityAgeMs = (): number => temporalNow() - Context.current().inf
  * Returns the earlier of the local and the Temporal time, for waits that must not end early. A restarted Temporal
  * server can start an attempt before its scheduled time, which is indistinguishable from a slow local clock.
  */
-export const earliestNow = (): number => Math.min(Date.now(), temporalNow());
+export const minOfLocalAndTemporalNow = (): number => Math.min(Date.now(), temporalNow());

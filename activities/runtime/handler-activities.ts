@@ -8,7 +8,7 @@ import { cachedLeaseChecks } from '../cloud/fences.ts';
 import type { FoundResource } from '../cloud/aws/found.ts';
 import { hasSentMutation } from '../cloud/mutation-guard.ts';
 import { asMutations, asQueries } from './wrappers.ts';
-import { activityAgeMs, earliestNow, temporalNow } from './clock.ts';
+import { activityAgeMs, minOfLocalAndTemporalNow, temporalNow } from './clock.ts';
 import { createHandlerContext } from './handler-context.ts';
 import {
   resourceIdOf,
@@ -230,7 +230,8 @@ function foreignResource(
 
 /** True while a create request that was in flight when this activity was scheduled could still produce a resource. */
 const mayStillAppear = ({ requestTimeoutMs = 0, consistencyWindowMs }: HandlerSettings): boolean =>
-  earliestNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
+  minOfLocalAndTemporalNow() <
+  Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
 
 /**
  * Deletes the resources that a step created. The one whose id the step returned is deleted even if it has been modified

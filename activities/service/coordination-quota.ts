@@ -11,7 +11,7 @@ import {
 import {
   SERVICE_QUOTA_BYTES,
   readOverQuotaMarkers,
-  WRITABLE_AGAIN_BYTES,
+  QUOTA_LOW_WATERMARK_BYTES,
 } from '../../domain/discovery/quota.ts';
 import { updateUserGrants, readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
@@ -41,7 +41,7 @@ export const enforceCoordinationQuota = (access: EtcdAccess): Promise<Readonly<R
     );
     const after: Record<string, string> = {};
     for (const service of services) {
-      const limitBytes = before[service] ? WRITABLE_AGAIN_BYTES : SERVICE_QUOTA_BYTES;
+      const limitBytes = before[service] ? QUOTA_LOW_WATERMARK_BYTES : SERVICE_QUOTA_BYTES;
       const isOverfull = await storesMoreThan(client, service, limitBytes);
       if (isOverfull) after[service] = before[service] ?? new Date().toISOString();
       await updateUserGrants(client, serviceUser(service, isOverfull));

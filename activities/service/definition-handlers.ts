@@ -2,15 +2,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { serviceUser } from '../../domain/discovery/access.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
+import { assertNamesAndPortsFree } from '../../domain/services/plan/name-conflicts.ts';
 import { placementLabel } from '../../domain/zone/spec/node-labels.ts';
 import { ensureDiscoveryUser, removeDiscoveryUser, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { isPlacementApplied, applyPlacement } from '../cloud/kubernetes/placements.ts';
-import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
+import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
-import { claimDefinition, writeDefinition } from './definitions.ts';
+import { writeDefinitionIfNoConflict, writeDefinition } from './definitions.ts';
 import { readServiceRouting } from './routing.ts';
 
 /** Handler for a service's definition in the discovery etcd. It records no owner: the lock allows only one writer. */
@@ -30,8 +30,8 @@ export function serviceDefinitionHandler({
      * planning.
      */
     async create({ service, definition }) {
-      await claimDefinition(discovery, service, definition, (held) =>
-        assertClaimsAreFree('the zone', { [service]: definition }, held),
+      await writeDefinitionIfNoConflict(discovery, service, definition, (held) =>
+        assertNamesAndPortsFree('the zone', { [service]: definition }, held),
       );
       return { id: definitionKey(service) };
     },
@@ -43,7 +43,7 @@ export function serviceDefinitionHandler({
       if (definition.coordination)
         await withDiscoveryEtcd(discovery, (client) => ensureDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
-        await openWorkerPort(connectKubernetes(kubernetes, signal), service, definition.workerPort);
+        await openPortOnWorkerNodes(connectKubernetes(kubernetes, signal), service, definition.workerPort);
       return ref;
     },
 
@@ -55,7 +55,7 @@ export function serviceDefinitionHandler({
       if (definition.coordination && !before)
         await withDiscoveryEtcd(discovery, (client) => removeDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
-        await openWorkerPort(connectKubernetes(kubernetes, signal), service, before?.workerPort);
+        await openPortOnWorkerNodes(connectKubernetes(kubernetes, signal), service, before?.workerPort);
     },
 
     leftovers: 'with its parent',

@@ -23,7 +23,7 @@ export const parseDefinitions = (entries: readonly EtcdEntry[]): Record<string, 
  * Writes a service's definition unless `check`, which is given all current definitions, throws. The write is
  * conditional, so if two services claim the same port or name concurrently, one of them sees the conflict.
  */
-export const claimDefinition = (
+export const writeDefinitionIfNoConflict = (
   access: EtcdAccess,
   service: string,
   definition: RoutingDefinition,

@@ -16,7 +16,7 @@ const EVERY_MS = 60_000;
 const PAUSE_MS = { done: 500, failed: 5_000 };
 
 /** Keeps each service's host list in etcd up to date until aborted. Every border runs this and writes the same. */
-export async function syncHostGroups(
+export async function syncPlacementHostNames(
   access: ServicesAccess,
   signal: AbortSignal,
   onFailure: (error: unknown) => void,

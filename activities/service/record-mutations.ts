@@ -4,7 +4,7 @@ import { sha256Hex } from '../../domain/hash.ts';
 import {
   currentServicesRecord,
   zoneStateOf,
-  movedServices,
+  servicesWithReplacedNodes,
   recordedServiceSpecs,
 } from '../../domain/services/plan/zone-state.ts';
 import {
@@ -44,7 +44,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
     'record the service placement',
     async ({ at, ...name }: ZoneServicesLocation & { readonly at: string }) => {
       const { manifest, stored } = await readZoneServices(s3, name, Context.current().cancellationSignal);
-      const moved = movedServices(zoneStateOf(manifest, stored?.record));
+      const moved = servicesWithReplacedNodes(zoneStateOf(manifest, stored?.record));
       if (stored === undefined || Object.keys(moved).length === 0) return;
       const next = { ...stored.record, updatedAt: at, services: { ...stored.record.services, ...moved } };
       await writeIfUnchanged(

@@ -2,7 +2,11 @@ import { Context } from '@temporalio/activity';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
-import { mustReadServices, readActiveZoneState, type ZoneServicesLocation } from '../cloud/store/services.ts';
+import {
+  readServicesSpecOrThrow,
+  readActiveZoneState,
+  type ZoneServicesLocation,
+} from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 type Aws = Pick<Clients, 'ec2' | 's3'>;
@@ -46,7 +50,9 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
       const { recorded } = await readActiveZoneState(s3, name, signal);
       await checkBorders({ ec2, s3 }, name);
       const sent =
-        services === undefined ? {} : await mustReadServices(s3, { bucket: name.bucket, services }, signal);
+        services === undefined
+          ? {}
+          : await readServicesSpecOrThrow(s3, { bucket: name.bucket, services }, signal);
       return [...new Set([...Object.keys(recorded), ...Object.keys(sent)])];
     },
   ),

@@ -13,14 +13,14 @@ import { describeDifferences } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { requireRoutingNotFrozen, requireSafeToDeregister } from './guards.ts';
-import { remainingReplicas, listLeavingPods, deregisterAndDrain } from './scale-down.ts';
+import { remainingReplicas, listPodsToRemove, deregisterAndDrain } from './scale-down.ts';
 import { outdatedRouters, type ServiceRouting } from './routing.ts';
 import {
   patchStatefulSet,
   connectCluster,
   SCALED_UP_ANNOTATION,
   listInstancePods,
-  creatingOperation,
+  creatorOperationId,
   batchAnnotationKey,
   readStatefulSet,
   REREGISTERING_ANNOTATION,
@@ -50,7 +50,7 @@ export function serviceGenerationHandler(
         'first number': [set.first, plan.first],
       });
       return [
-        { ref: { id: set.uid }, owned: creatingOperation(set) === owner.operation, attempt: 0, mismatch },
+        { ref: { id: set.uid }, owned: creatorOperationId(set) === owner.operation, attempt: 0, mismatch },
       ];
     },
 
@@ -131,7 +131,7 @@ export function serviceScaleUpHandler(
       await deregisterAndDrain(cluster, access, plan, set, pollMs);
       const replicas = remainingReplicas(set, plan);
       if (set.replicas > replicas) await patchStatefulSet(cluster, ref.id, { replicas });
-      const pods = await listLeavingPods(cluster, set, plan);
+      const pods = await listPodsToRemove(cluster, set, plan);
       if (pods.length > 0)
         throw new NotYet(
           `waiting until ${pods.length} of ${instancesText(plan.service, plan)} have terminated`,
@@ -194,7 +194,7 @@ export function serviceDeregistrationHandler(
     async complete(ref, plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
-      const pods = set ? await listLeavingPods(cluster, set, plan) : [];
+      const pods = set ? await listPodsToRemove(cluster, set, plan) : [];
       const others = pods.filter(({ isWithdrawn, isLeaving }) => !isWithdrawn && !isLeaving);
       await Promise.all(others.map((pod) => setPodDeregistered(cluster, pod, owner.operation)));
       return ref;
@@ -236,7 +236,7 @@ async function reregisterPods(
   plan: DeregistrationPlan,
   { hosts, frozenSince }: ServiceRouting,
 ): Promise<string | undefined> {
-  const pods = await listLeavingPods(cluster, set, plan);
+  const pods = await listPodsToRemove(cluster, set, plan);
   const withdrawn = pods.filter(({ isWithdrawn, isLeaving }) => isWithdrawn && !isLeaving);
   // While routers keep the last known routes (frozen routing), they drop no instances, so do not wait for that.
   const isRouted = ({ number }: InstancePod) => frozenSince === undefined && hosts.has(number);
@@ -285,7 +285,7 @@ export function serviceScaleDownHandler(
           'GateFailed',
           `Cannot stop ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
-      const pods = await listLeavingPods(cluster, set, plan);
+      const pods = await listPodsToRemove(cluster, set, plan);
       const open = pods.filter(({ number, isWithdrawn }) => !isWithdrawn || routing.hosts.has(number));
       if (open.length > 0)
         throw new ZonewrightError(
@@ -304,7 +304,7 @@ export function serviceScaleDownHandler(
       const cluster = connectCluster(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       const open = set
-        ? (await listLeavingPods(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving)
+        ? (await listPodsToRemove(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving)
         : [];
       if (open.length > 0)
         throw new NotYet(
@@ -325,7 +325,7 @@ export function serviceScaleDownHandler(
       if (set.replicas < replicas) await patchStatefulSet(cluster, ref.id, { replicas });
       // Until the controller has observed the new replica count, it may still delete pods that look healthy.
       const isKnown = set.replicas >= replicas && set.isObserved;
-      const pods = isKnown ? await listLeavingPods(cluster, set, plan) : [];
+      const pods = isKnown ? await listPodsToRemove(cluster, set, plan) : [];
       const back = pods.filter(({ isUp, isLeaving }) => isUp && !isLeaving).length;
       if (back < up)
         throw new NotYet(

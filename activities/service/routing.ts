@@ -1,5 +1,5 @@
 import type { IKeyValue, IRangeResponse } from 'etcd3';
-import { matchesDefinition } from '../../domain/discovery/claims.ts';
+import { routeMatchesDefinition } from '../../domain/discovery/claims.ts';
 import {
   BORDERS_PREFIX,
   ROUTING_CHANGED_KEY,
@@ -85,7 +85,7 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
         ...nodeReports,
       ]),
       definition,
-      unreached: matchesDefinition(definition, view)
+      unreached: routeMatchesDefinition(definition, view)
         ? portConflict(service, definition?.hostPort, new Map([...reports, ...nodeReports]))
         : reasonOf(service, problems?.[0]?.value.toString()),
     };

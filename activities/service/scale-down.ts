@@ -9,7 +9,7 @@ import { readEffectiveRouting } from './current-routing.ts';
 import {
   patchStatefulSet,
   listInstancePods,
-  creatingOperation,
+  creatorOperationId,
   type KubernetesClients,
   type ServiceStatefulSet,
 } from './stateful-sets.ts';
@@ -28,7 +28,7 @@ export const remainingReplicas = (
 ): number => leaving.first - first;
 
 /** Lists the pods from number `leaving.first` on. If the whole generation is removed, lists all its pods. */
-export async function listLeavingPods(
+export async function listPodsToRemove(
   cluster: KubernetesClients,
   set: Pick<ServiceStatefulSet, 'first'>,
   leaving: InstanceRange,
@@ -51,7 +51,7 @@ export async function deregisterAndDrain(
   pollMs: number,
 ): Promise<void> {
   const { service, keep, drainSeconds } = plan;
-  const operation = creatingOperation(set) ?? 'removal';
+  const operation = creatorOperationId(set) ?? 'removal';
   const numbers = instanceNumbers(plan);
   const routing = await readEffectiveRouting(access, service, keep === 0 ? numbers : []);
   const requireSafe = () => {
@@ -63,7 +63,7 @@ export async function deregisterAndDrain(
     requireSafe();
     await patchStatefulSet(cluster, set.name, { withdrawn: operation });
   }
-  const registrable = (await listLeavingPods(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
+  const registrable = (await listPodsToRemove(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
   if (remainingReplicas(set, plan) > 0 && registrable.length > 0) requireSafe();
   for (const pod of registrable) await setPodDeregistered(cluster, pod, operation);
   // Check again later, in case an instance registered while it was being deregistered.

@@ -4,7 +4,7 @@ import { SERVICES_NAMESPACE, statefulSetName } from '../../domain/services/kuber
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { applyPlacement } from '../cloud/kubernetes/placements.ts';
-import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
+import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
 import { finalizeDisruptionBudget } from './disruption-budget-handler.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
@@ -100,7 +100,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         if (minAvailable !== undefined) return finalizeDisruptionBudget(api, service, minAvailable);
         await applyPlacement(api, service, undefined);
         await deleteCoordinationData(access.discovery, service);
-        await openWorkerPort(api, service, undefined);
+        await openPortOnWorkerNodes(api, service, undefined);
         await undefinedIf404(
           api.policy.deleteNamespacedPodDisruptionBudget({ name: service, namespace: SERVICES_NAMESPACE }),
         );

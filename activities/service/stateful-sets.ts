@@ -117,7 +117,7 @@ function setOf({ metadata, spec, status }: V1StatefulSet): ServiceStatefulSet {
   };
 }
 
-export const creatingOperation = ({ annotations }: ServiceStatefulSet): string | undefined =>
+export const creatorOperationId = ({ annotations }: ServiceStatefulSet): string | undefined =>
   annotations[OPERATION_ANNOTATION];
 
 /** Updates a StatefulSet's replica count, annotations and pod template in one atomic patch. */

@@ -9,7 +9,7 @@ import {
   putObject,
   readObject,
 } from '../cloud/store/objects.ts';
-import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
@@ -50,7 +50,7 @@ export const storeDocumentHandler = (
   async leftovers(scope, { signal }) {
     const prefix = 'zone' in scope ? `zones/${scope.zone}/` : 'zones/';
     const isDocument = (key: string) => key.endsWith('.json') && !isBackupKey(key);
-    const mine = await objectsInScope(s3, bucket, prefix, isDocument, scope, signal);
+    const mine = await listObjectsInSweepScope(s3, bucket, prefix, isDocument, scope, signal);
     return mine.map(({ key, versionId, tags }) => toLeftoverResource({ id: key, versionId }, tags));
   },
 });

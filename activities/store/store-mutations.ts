@@ -7,9 +7,9 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { deletePrefixes, putObject, putOnce } from '../cloud/store/objects.ts';
-import { mustReadPages, planStore } from '../cloud/store/plans.ts';
+import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
@@ -48,7 +48,7 @@ export const storeMutations = (
       const signal = Context.current().cancellationSignal;
       const name = { bucket: zoneStore, key: manifestKey(zone) };
       await assertMayMutate('DeleteObject', name.key);
-      const { manifest } = await mustReadManifest(s3, name, signal);
+      const { manifest } = await readManifestOrThrow(s3, name, signal);
       const folders = machineStorePrefixes(zone, manifest.made);
       const others = prefixes.filter((prefix) => !folders.some((folder) => prefix.startsWith(folder)));
       if (others.length > 0)
@@ -77,7 +77,11 @@ export const storeMutations = (
     const steps =
       stepPages === 0
         ? {}
-        : { steps: JSON.parse(await mustReadPages(texts, text, stepPages, cancellationSignal)) as unknown };
+        : {
+            steps: JSON.parse(
+              await readAllTextPagesOrThrow(texts, text, stepPages, cancellationSignal),
+            ) as unknown,
+          };
     const content = { ...record.content, ...steps };
     for (let n = number ?? 1; ; n++) {
       const name = { bucket: zoneStore, key: `${operationFolder(operation)}${n}.json` };

@@ -14,7 +14,7 @@ import {
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readSchedules, readWatchSettings } from '../cloud/store/schedules.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -57,7 +57,7 @@ export const adoptionMutations = (
         return;
       }
       const { environment, createdAt } = (
-        await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal)
+        await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal)
       ).manifest;
       const { afterSeconds, most } = selfReplace;
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
@@ -81,7 +81,7 @@ export const adoptionMutations = (
       readonly environment: string;
     }): Promise<RecreatedWatchAndSchedules> => {
       const signal = Context.current().cancellationSignal;
-      const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
+      const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
       const watch = await readWatchSettings(s3, bucket, zone, signal);
       const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
       if (watched) {

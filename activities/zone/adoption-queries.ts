@@ -5,7 +5,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
 import { readSchedules, readWatchSettings } from '../cloud/store/schedules.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -31,7 +31,7 @@ export const adoptionQueries = (
       const wanted = { scope: { zone, environment }, kinds: TAG_LISTABLE_KINDS as Kind[] };
       const unreadable: string[] = [];
       const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
-        mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal),
+        readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal),
         readLockRecord(s3, bucket, zone, signal),
         findLeftovers(handlers, wanted, signal),
         readWatchSettings(s3, bucket, zone, signal),

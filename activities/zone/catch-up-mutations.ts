@@ -18,7 +18,10 @@ export interface ResourceBatch<K extends EtcdOnlyKind = EtcdOnlyKind> {
   readonly plans: readonly PlanOf<K>[];
 }
 
-export function catchUpMutations(handlers: Pick<ResourceHandlers, EtcdOnlyKind>, settings: HandlerSettings) {
+export function etcdReconcileMutations(
+  handlers: Pick<ResourceHandlers, EtcdOnlyKind>,
+  settings: HandlerSettings,
+) {
   const each =
     (change: typeof createResourceOnce | typeof deleteStepResources) =>
     async ({ kind, owner, plans }: ResourceBatch): Promise<void> => {

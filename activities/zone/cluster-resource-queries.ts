@@ -4,7 +4,7 @@ import {
   type ClusterResources,
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { claimOf, recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
+import { boundPvcName, recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
@@ -21,7 +21,7 @@ export const clusterResourceQueries = (access: KubernetesAccess) => ({
       ]);
       const names = new Set(recreatable.map(({ metadata }) => metadata?.name));
       const found = volumes.items.map((volume) => {
-        const [name, claim] = [volume.metadata?.name ?? '', claimOf(volume)];
+        const [name, claim] = [volume.metadata?.name ?? '', boundPvcName(volume)];
         return { volume: name, ...(claim === undefined ? {} : { claim }), recreatable: names.has(name) };
       });
       return summarizeClusterResources(

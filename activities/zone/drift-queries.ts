@@ -2,11 +2,11 @@ import { Context } from '@temporalio/activity';
 import { chunksOf } from '../../domain/pagination.ts';
 import { truncate, truncateLines } from '../../domain/text/truncate.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { PKI_KINDS, resources, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import type { ResourceDrift } from '../../domain/zone/operations/drift.ts';
 import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { createHandlerContext } from '../runtime/handler-context.ts';
 import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -23,7 +23,7 @@ export interface DriftPage {
 /** Limits that keep one page of drift results within Temporal's payload size and the activity timeout. */
 const PAGE_LIMITS = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
 /** Resource kinds that the drift check skips: only pki workers can read keys, and `zone health` covers the cluster. */
-const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...IN_ZONE_KINDS];
+const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...KINDS_HANDLED_ON_BORDER];
 
 export const driftQueries = (
   { s3 }: Pick<Clients, 's3'>,
@@ -35,7 +35,7 @@ export const driftQueries = (
     'compare the zone with its manifest',
     async ({ zone, from }: { readonly zone: string; readonly from: number }): Promise<DriftPage> => {
       const signal = Context.current().cancellationSignal;
-      const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
+      const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
       assertZoneActive(manifest);
       const all = manifest.made.filter(({ kind }) => !SKIPPED_KINDS.includes(kind));
       const [survey, end] = [new Map(), performance.now() + PAGE_LIMITS.ms];

@@ -14,9 +14,9 @@ import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
 import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
-import { readStage, type StageRef } from '../cloud/store/rendered-resources.ts';
+import { readApplyStage, type ApplyStageRef } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
-import type { ZoneAccess } from '../zone-access.ts';
+import type { ZoneConnectionSettings } from '../zone-access.ts';
 
 export interface ApplyObjectsInput {
   /** Default namespace for objects that specify none. */
@@ -48,7 +48,7 @@ function withoutContent(error: unknown): unknown {
 
 /** Returns the Secrets among the initial resources. @throws {NotYet} until a pki worker has delivered them */
 async function sealedObjects(
-  read: ZoneAccess['resourceSecrets'],
+  read: ZoneConnectionSettings['resourceSecrets'],
   digest: string,
 ): Promise<KubernetesObject[]> {
   const text = await read?.(digest);
@@ -65,11 +65,11 @@ async function sealedObjects(
 export const storedResourceMutations = (
   access: KubernetesAccess,
   s3: S3Client,
-  resourceSecrets?: ZoneAccess['resourceSecrets'],
+  resourceSecrets?: ZoneConnectionSettings['resourceSecrets'],
 ) => ({
   /** Applies one stage of the initial resources. Idempotent. Returns how many objects `resources.ready` awaits. */
-  'resources.apply': asActivity('apply objects', async (ref: StageRef): Promise<{ awaited: number }> => {
-    const { action, namespace, objects, awaited } = await readStage(s3, ref);
+  'resources.apply': asActivity('apply objects', async (ref: ApplyStageRef): Promise<{ awaited: number }> => {
+    const { action, namespace, objects, awaited } = await readApplyStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
     const needsSecrets = action !== 'delete' && objects.some(({ sealedAt }) => sealedAt !== undefined);
     const sealed = needsSecrets ? await sealedObjects(resourceSecrets, ref.digest) : [];

@@ -15,9 +15,9 @@ import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
 import {
   readRenderedResources,
-  readStage,
+  readApplyStage,
   type StagedObject,
-  type StageRef,
+  type ApplyStageRef,
 } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
 
@@ -71,8 +71,8 @@ export const renderedResourceQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
 
 export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3']) => ({
   /** Waits until a stage's objects are ready. Fails as soon as one of its jobs or pods has failed. */
-  'resources.ready': asActivity('check objects', async (ref: StageRef) => {
-    const { namespace, awaited } = await readStage(s3, ref);
+  'resources.ready': asActivity('check objects', async (ref: ApplyStageRef) => {
+    const { namespace, awaited } = await readApplyStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
     const check = async ({ object, label }: StagedObject): Promise<string[]> => {
       const live = await undefinedIf404(api.read(objectRefOf(object, namespace)));

@@ -19,8 +19,8 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords, liveRecordsText } from '../../domain/zone/dns/live-records.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
-import { mustReadManifest, readManifest } from '../cloud/store/manifests.ts';
-import { ifUnchanged, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
+import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
+import { etagWriteCondition, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -53,7 +53,7 @@ export const manifestMutations = (
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => {
   const change = async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest) => {
-    const { manifest, etag } = await mustReadManifest(s3, input, signalOf());
+    const { manifest, etag } = await readManifestOrThrow(s3, input, signalOf());
     if (manifest.operation !== input.operation) throw heldBy(input, manifest);
     await putObject(s3, input, JSON.stringify(next(manifest)), { ifMatch: etag }, { signal: signalOf() });
   };
@@ -74,7 +74,7 @@ export const manifestMutations = (
         if (existing && existing.manifest.state !== 'destroyed') throw heldBy(input, existing.manifest);
         const plan = await readPlan<'CreateZone'>(planStore(s3, input.bucket), input.operation, signalOf());
         const first = { ...newManifest(plan, spec, input.at, facts), operation: input.operation };
-        await putObject(s3, input, JSON.stringify(first), ifUnchanged(existing?.etag), {
+        await putObject(s3, input, JSON.stringify(first), etagWriteCondition(existing?.etag), {
           signal: signalOf(),
         });
       },
@@ -84,7 +84,7 @@ export const manifestMutations = (
     'manifest.hold': asActivity(
       'take ownership of the manifest',
       async ({ state, operation, at, ...name }: ManifestChange & { readonly state: ZoneState }) => {
-        const { manifest, etag } = await mustReadManifest(s3, name, signalOf());
+        const { manifest, etag } = await readManifestOrThrow(s3, name, signalOf());
         // Other operations cannot run on a zone that is being created or destroyed.
         if (state === 'active') assertZoneActive(manifest);
         if (state === 'destroying') await requireNoDnsTraffic(name.bucket, manifest);

@@ -10,15 +10,15 @@ import {
   type ZoneOverview,
 } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mustReadManifest, readManifest } from '../cloud/store/manifests.ts';
-import { mustBeWritable, type S3ObjectLocation } from '../cloud/store/objects.ts';
+import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
+import { assertObjectWritable, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { workerInstances } from '../../domain/zone/layout/pools.ts';
+import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
 
 /** Activities that read excerpts of a zone manifest. A whole manifest can be too large for a workflow history. */
 export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
   const mustRead = (name: S3ObjectLocation) =>
-    mustReadManifest(s3, name, Context.current().cancellationSignal);
+    readManifestOrThrow(s3, name, Context.current().cancellationSignal);
   return {
     /** Preflight check for a new zone: it must not exist yet, and this worker must be allowed to write its manifest. */
     'manifest.writable': asActivity('check that the manifest is writable', async (name: S3ObjectLocation) => {
@@ -31,7 +31,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
           `Cannot create zone "${zone}": it already exists (state: ${state})`,
         );
       }
-      await mustBeWritable(s3, name, signal);
+      await assertObjectWritable(s3, name, signal);
     }),
 
     /** Returns the basic facts about a zone that operations need for planning. */
@@ -41,7 +41,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
 
     /** Returns the instance ids of all worker nodes, by machine name. */
     'manifest.workers': asActivity('read the manifest', async (name: S3ObjectLocation) =>
-      workerInstances((await mustRead(name)).manifest),
+      workerNodeInstanceIds((await mustRead(name)).manifest),
     ),
 
     /** Returns the selected resource entries of the manifest. */

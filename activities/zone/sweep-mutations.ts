@@ -6,7 +6,7 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { LostZone } from '../../domain/zone/operations/wipe.ts';
+import type { ZoneWithoutManifest } from '../../domain/zone/operations/wipe.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
@@ -37,17 +37,22 @@ export const sweepMutations = (
   ),
 
   /** Deletes every resource that is tagged with a zone whose manifest is lost. Retries until none are left. */
-  'zone.wiped': asActivity('wipe the zone', async ({ zone, environment }: LostZone): Promise<void> => {
-    const scope = { zone, environment };
-    // Delete the IAM roles last: the objects that machines wrote are untagged and can only be found by role id.
-    mustBeGone(await removeAll(handlers, { scope, kinds: kinds.filter((kind) => kind !== 'role') }, pollMs));
-    const signal = Context.current().cancellationSignal;
-    const roles = await findLeftovers(handlers, { scope, kinds: ['role'] }, signal);
-    const entries = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
-    await assertMayMutate('DeleteObject', manifestKey(zone));
-    await deletePrefixes(s3, bucket, machineStorePrefixes(zone, entries), signal);
-    mustBeGone(await removeAll(handlers, { scope }, pollMs));
-  }),
+  'zone.wiped': asActivity(
+    'wipe the zone',
+    async ({ zone, environment }: ZoneWithoutManifest): Promise<void> => {
+      const scope = { zone, environment };
+      // Delete the IAM roles last: the objects that machines wrote are untagged and can only be found by role id.
+      mustBeGone(
+        await removeAll(handlers, { scope, kinds: kinds.filter((kind) => kind !== 'role') }, pollMs),
+      );
+      const signal = Context.current().cancellationSignal;
+      const roles = await findLeftovers(handlers, { scope, kinds: ['role'] }, signal);
+      const entries = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
+      await assertMayMutate('DeleteObject', manifestKey(zone));
+      await deletePrefixes(s3, bucket, machineStorePrefixes(zone, entries), signal);
+      mustBeGone(await removeAll(handlers, { scope }, pollMs));
+    },
+  ),
 });
 
 /** @throws {NotYet} listing some of the remaining resources */

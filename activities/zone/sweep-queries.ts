@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { mustBeWipeable, planWipe, type LostZone } from '../../domain/zone/operations/wipe.ts';
+import { assertZoneWipeable, planWipe, type ZoneWithoutManifest } from '../../domain/zone/operations/wipe.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
 import type { LeftoverResource, SweepScope } from '../cloud/aws/found.ts';
@@ -54,12 +54,12 @@ export const sweepQueries = (
   }),
 
   /** Plans the wipe of a zone whose manifest is lost, by listing the resources that have its tags. */
-  'zone.lost': asActivity("find the zone's resources", async ({ zone, environment }: LostZone) => {
+  'zone.lost': asActivity("find the zone's resources", async ({ zone, environment }: ZoneWithoutManifest) => {
     const signal = Context.current().cancellationSignal;
     // Check this worker's own bucket: the client may be configured with another one, which also has no manifest.
     const { bucket } = settings;
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, signal);
-    mustBeWipeable(zone, stored?.manifest, (await readEnvironment(s3, bucket, signal))?.record);
+    assertZoneWipeable(zone, stored?.manifest, (await readEnvironment(s3, bucket, signal))?.record);
     const items = await findLeftovers(handlers, { scope: { zone, environment } }, signal);
     return planWipe(
       zone,

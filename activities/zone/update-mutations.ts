@@ -18,7 +18,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { chunksOf, collectPages } from '../../domain/pagination.ts';
 import { resources, type Kind, type RefOf } from '../../domain/resources/index.ts';
 import type { ResourceUpdate } from '../../domain/zone/operations/amend.ts';
-import type { LostZone } from '../../domain/zone/operations/wipe.ts';
+import type { ZoneWithoutManifest } from '../../domain/zone/operations/wipe.ts';
 import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
@@ -60,7 +60,7 @@ export const tagMutations = (
   /** Sets or removes tags on all resources of a zone. Idempotent. */
   'zone.tagged': asActivity(
     'tag the zone',
-    async ({ zone, environment, tags }: LostZone & { readonly tags: TagChanges }) => {
+    async ({ zone, environment, tags }: ZoneWithoutManifest & { readonly tags: TagChanges }) => {
       const abortSignal = Context.current().cancellationSignal;
       await assertMayMutate('CreateTags', manifestKey(zone));
       const scope = { zone, environment };
@@ -119,7 +119,7 @@ export const tagMutations = (
 /** Lists the zone's volumes and network interfaces, including those created and deleted with an instance. */
 async function volumeAndInterfaceIds(
   client: EC2Client,
-  scope: LostZone,
+  scope: ZoneWithoutManifest,
   abortSignal: AbortSignal,
 ): Promise<string[]> {
   const Filters = sweepScopeFilters(scope);

@@ -5,7 +5,7 @@ import {
   CREDENTIALS_ANNOTATION,
   credentialsFolder,
   certificateProfilesOfService,
-  userFolder,
+  credentialsFolderForUid,
   credentialsAnnotationSchema,
   type CredentialsAnnotation,
 } from '../../domain/services/spec/credentials.ts';
@@ -105,7 +105,7 @@ export class ServiceCredentials {
     }));
     if (pairs.some(({ certificate, known }) => certificate === undefined || known === undefined)) return;
     for (const user of users)
-      files.writeTogether(userFolder(credentialsFolder(service, credentials), user), [
+      files.writeTogether(credentialsFolderForUid(credentialsFolder(service, credentials), user), [
         ...credentials
           .filter(({ coordination }) => coordination)
           .map(({ name }) => ({ path: `x509/${name}/endpoints`, text: endpoints.join() })),

@@ -1,4 +1,4 @@
-import { userFolder } from '../../domain/services/spec/credentials.ts';
+import { credentialsFolderForUid } from '../../domain/services/spec/credentials.ts';
 import {
   NODE_SECRETS_DIR,
   SECRETS_ANNOTATION,
@@ -45,7 +45,7 @@ export class ServiceSecrets {
       ({ service, secrets }) => secretsFolder(service, secrets),
     );
     const missing = [...wanted].filter(([folder, { users }]) =>
-      users.some((user) => files.list(userFolder(folder, user)).length === 0),
+      users.some((user) => files.list(credentialsFolderForUid(folder, user)).length === 0),
     );
     const pending = new Set<string>();
     for (const [folder, one] of missing)
@@ -67,7 +67,7 @@ export class ServiceSecrets {
     if (all.length < secrets.length) return false;
     for (const user of users)
       files.writeTogether(
-        userFolder(folder, user),
+        credentialsFolderForUid(folder, user),
         all.map((file) => ({ ...file, owner: credentialFileOwner(files, service, user) })),
       );
     this.#requests.remove(secretsRequestId(service));

@@ -12,7 +12,7 @@ import {
   servicePrefix,
   SERVICES_PREFIX,
 } from '../../domain/discovery/keys.ts';
-import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
+import { readServices, serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
 import { projectRegistrations, type RoutingProjection } from '../../domain/discovery/projection.ts';
 import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/routing-table.ts';
 import type { EtcdEntry, SkippedKey, ServiceRoute, ServiceRoutes } from '../../domain/discovery/values.ts';
@@ -28,13 +28,16 @@ const INPUT_PREFIXES = [MEMBERS_PREFIX, BORDERS_PREFIX, DEFINITIONS_PREFIX, NODE
 const OUTPUT_PREFIXES = [SERVICES_PREFIX, '/projector/', DNS_RECORDS_PREFIX] as const;
 const INTERVAL_MS = 5_000;
 
-export interface ProjectorOptions {
+export interface RoutingTableControllerOptions {
   readonly access: DiscoveryAccess;
   readonly signal: AbortSignal;
 }
 
 /** Until aborted, turns the nodes' valid registrations into routing records under `/services/`, and into DNS records. */
-export async function runProjector({ access, signal }: ProjectorOptions): Promise<void> {
+export async function runRoutingTableController({
+  access,
+  signal,
+}: RoutingTableControllerOptions): Promise<void> {
   const state = { silence: new AbsentNodes(), directors: new DirectorCache(access) };
   const open = () => connectToDiscoveryEtcd(access, ROUTING_PROBLEMS_KEY);
   await runEtcdSessions({ name: 'projector', open, signal }, async (session) => {
@@ -110,7 +113,7 @@ async function writeService(
   const existing = new Map(
     stored.filter(({ key }) => key.startsWith(prefix)).map(({ key, value }) => [key, value]),
   );
-  const keys = view === undefined ? new Map<string, string>() : serviceKeys(name, view);
+  const keys = view === undefined ? new Map<string, string>() : serviceRouteEtcdEntries(name, view);
   const gone = [...existing.keys()].filter((key) => !keys.has(key));
   const changed = [...keys].filter(([key, value]) => existing.get(key) !== value);
   if (gone.length === 0 && changed.length === 0) return;

@@ -4,8 +4,8 @@ import { machineCertificatesSchema, type MachineCertificates } from '../../domai
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import {
-  CERTIFICATE_LATE_METRIC,
-  renewalLateAt,
+  RENEWAL_OVERDUE_METRIC,
+  renewalOverdueAt,
   TEXTFILE_METRICS_DIR,
 } from '../../domain/machines/monitoring.ts';
 import type { MachineFiles } from './files.ts';
@@ -82,8 +82,8 @@ export function writeRenewalMetrics(
   const lines = profiles.flatMap(({ id, path, neededUntil }) => {
     const pem = neededUntil === undefined ? files.read(`${path}.crt`) : undefined;
     if (pem === undefined) return [];
-    const late = renewalLateAt(renewalTimeOf(pem), Date.parse(new X509Certificate(pem).validTo));
-    return `${CERTIFICATE_LATE_METRIC}{certificate="${id}"} ${late / 1_000}\n`;
+    const late = renewalOverdueAt(renewalTimeOf(pem), Date.parse(new X509Certificate(pem).validTo));
+    return `${RENEWAL_OVERDUE_METRIC}{certificate="${id}"} ${late / 1_000}\n`;
   });
   files.write({ path: `${TEXTFILE_METRICS_DIR}/${agent}.prom`, text: lines.join('') });
 }

@@ -1,5 +1,5 @@
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
+import { EXTERNAL_HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 
 /** Facts about this machine: from IMDSv2 on EC2, and from the machine config on other hosts. */
 export interface NodeFacts {
@@ -25,7 +25,7 @@ export async function readNodeFacts({
 }: Pick<MachineConfig, 'host' | 'region'>): Promise<NodeFacts> {
   if (host === undefined) return readInstanceFacts();
   return {
-    ...HOST_PLACEHOLDERS,
+    ...EXTERNAL_HOST_PLACEHOLDERS,
     instanceId: host.id,
     privateIp: host.address,
     region,

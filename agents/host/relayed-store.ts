@@ -13,7 +13,7 @@ const TIMEOUT_MS = 15_000;
 export const RELAYED_STORE_KEYS = machineKeys('own');
 
 /** Opens this machine's prefix of the zone store: directly on EC2, and through a border's relay on other hosts. */
-export async function openOwnStore(config: MachineConfig): Promise<MachineStore> {
+export async function openStoreDirectOrViaRelay(config: MachineConfig): Promise<MachineStore> {
   if (config.host === undefined) return openMachineStore(config);
   const unsupported = () =>
     Promise.reject(

@@ -1,7 +1,7 @@
 import type { Lease } from 'etcd3';
 import {
   certificateDueAt,
-  publicHosts,
+  publicHostNames,
   readPublicCertificates,
   nextOrderAttemptAt,
   type PublicDomains,
@@ -24,7 +24,7 @@ import {
 import type { EtcdSession } from '../discovery/session.ts';
 import { readPrefixes } from '../discovery/snapshot.ts';
 import type { InstalledCertificates } from './installed.ts';
-import { findPromotedHost } from './dns-checks.ts';
+import { findHostNameNowPointingHere } from './dns-checks.ts';
 import { isRecentlyIssued, markRecentlyIssued } from './new-certificates.ts';
 import { newAccountKey, thumbprintOf } from './lego.ts';
 import {
@@ -79,7 +79,7 @@ export class PublicCertificates {
     ]);
     const at = (prefix: string) => below.get(prefix) ?? [];
     const states = readPublicCertificates(at(HTTPS_PREFIX));
-    const hosts = publicHosts(readServices(at(SERVICES_PREFIX)).services, this.#options);
+    const hosts = publicHostNames(readServices(at(SERVICES_PREFIX)).services, this.#options);
     for (const host of hosts) await this.#installFromStore(host, states[host]?.fingerprint);
     if (hosts.length === 0 || !(await this.#holdsLock(at(HTTPS_PREFIX)))) return undefined;
     const accountKey = (this.#accountKey ??= await this.#account());
@@ -93,7 +93,9 @@ export class PublicCertificates {
     const first = candidates.toSorted((a, b) => certificateDueAt(states[a]) - certificateDueAt(states[b]))[0];
     if (first === undefined) return undefined;
     const isDue = certificateDueAt(states[first]) <= this.#now();
-    const next = isDue ? first : await findPromotedHost(candidates, states, this.#options.pointsHere);
+    const next = isDue
+      ? first
+      : await findHostNameNowPointingHere(candidates, states, this.#options.pointsHere);
     if (next === undefined) return certificateDueAt(states[first]);
     await this.#obtain(next, accountKey, states[next]);
     return Date.now();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import type { JoinMachine } from './machine.ts';
+import type { JoinDependencies } from './machine.ts';
 
 const ETCD_UNIT = 'zonewright-etcd-volume.service';
 /** Marker file that makes the etcd volume's systemd unit mount the volume, also on later boots. */
@@ -8,7 +8,7 @@ const ETCD_MARK = '/etc/zonewright/etcd-volume';
 
 /** Mounts the machine's data volumes and waits for them. Later steps depend on their contents. */
 export async function mountDisks(
-  machine: JoinMachine,
+  machine: JoinDependencies,
   { cluster, disks = [] }: MachineConfig,
 ): Promise<void> {
   if (cluster.etcd.ownVolume === true) {
@@ -23,7 +23,7 @@ export async function mountDisks(
 }
 
 async function mountAndWait(
-  { systemd, report, pollMs }: JoinMachine,
+  { systemd, report, pollMs }: JoinDependencies,
   what: string,
   unit: string,
 ): Promise<void> {

@@ -13,8 +13,8 @@ import { externalHostsSetting } from '../../domain/machines/host-relay.ts';
 import { monitoringSetting } from '../../domain/machines/monitoring.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { enabledAgents } from '../../domain/machines/agent.ts';
-import { RELEASE } from '../../domain/release.ts';
-import { borderActivities } from '../../domain/zone/state/border-activities.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderConfigFiles } from '../configs/index.ts';
 import {
   ensureKeys,
@@ -33,7 +33,7 @@ import {
   ensureServiceAccountKey,
   installCertificates,
 } from './certificates.ts';
-import type { JoinMachine } from './machine.ts';
+import type { JoinDependencies } from './machine.ts';
 import { mountDisks } from './disks.ts';
 import { restoreEtcd } from './restore.ts';
 import {
@@ -48,7 +48,7 @@ import {
  * Joins a booted machine to its zone. Runs at every boot and keeps existing state, so a rebooted machine rejoins by
  * itself and an interrupted join resumes.
  */
-export async function joinZone(machine: JoinMachine): Promise<void> {
+export async function joinZone(machine: JoinDependencies): Promise<void> {
   const { files, report } = machine;
   const config = parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? 'null');
   const early = UNITS_STARTED_BEFORE_CERTIFICATES[config.role];
@@ -80,9 +80,9 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
 
 function softwareOf(config: MachineConfig): MachineSoftware {
   return {
-    release: RELEASE,
+    release: ZONEWRIGHT_VERSION,
     agents: ['join', ...enabledAgents(config, AGENTS).map(([name]) => name)],
-    ...(config.role === 'border' && { activities: borderActivities(RELEASE) }),
+    ...(config.role === 'border' && { activities: activitiesServedByBorder(ZONEWRIGHT_VERSION) }),
   };
 }
 
@@ -102,7 +102,7 @@ const profilesOf = (config: MachineConfig, facts: NodeFacts) =>
 const POLLS_BEFORE_RESEND = 60;
 
 async function obtainCertificates(
-  { files, report, pollMs }: JoinMachine,
+  { files, report, pollMs }: JoinDependencies,
   config: MachineConfig,
   facts: NodeFacts,
   store: MachineStore,
@@ -161,7 +161,7 @@ async function startUnits(
   if (renewed === 'certificates' && needRestart.length > 0) await systemd.restart(needRestart);
 }
 
-async function waitForHealth(machine: JoinMachine, config: MachineConfig): Promise<void> {
+async function waitForHealth(machine: JoinDependencies, config: MachineConfig): Promise<void> {
   const units = systemdUnitsOf(config);
   const authority = machine.files.at(authorityProfile('kubernetes', config.domain).path);
   const deadline = Date.now() + machine.healthMs;

@@ -6,7 +6,7 @@ import type { MachineStore } from '../host/store.ts';
 import type { Systemd } from '../host/systemd.ts';
 import type { JoinReport } from './report.ts';
 
-export interface JoinMachine {
+export interface JoinDependencies {
   readonly files: MachineFiles;
   readonly systemd: Systemd;
   readonly report: JoinReport;

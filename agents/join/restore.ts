@@ -10,7 +10,7 @@ import {
 } from '../../domain/machine-config.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
-import type { JoinMachine } from './machine.ts';
+import type { JoinDependencies } from './machine.ts';
 
 const FOLDER = '/var/lib/etcd';
 /** etcd's data directory. It exists once the member has been initialized. */
@@ -25,7 +25,7 @@ const STAGING = `${FOLDER}/restored`;
  * @throws {Error} if the snapshot's checksum differs from the one in the machine config
  */
 export async function restoreEtcd(
-  { files, report, pollMs, etcdutl = '/usr/local/bin/etcdutl' }: JoinMachine,
+  { files, report, pollMs, etcdutl = '/usr/local/bin/etcdutl' }: JoinDependencies,
   config: MachineConfig,
   { privateIp }: NodeFacts,
   store: MachineStore,

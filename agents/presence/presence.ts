@@ -1,6 +1,15 @@
 import type { Lease } from 'etcd3';
-import { agentKey, nodePrefix, parseNodeKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
-import { agentSchema, LEASE_SECONDS, type InstanceRegistration } from '../../domain/discovery/values.ts';
+import {
+  agentLivenessKey,
+  nodePrefix,
+  parseNodeKey,
+  instanceRegistrationKey,
+} from '../../domain/discovery/keys.ts';
+import {
+  agentLivenessSchema,
+  LEASE_SECONDS,
+  type InstanceRegistration,
+} from '../../domain/discovery/values.ts';
 import { commitInBatches, deleteOp } from '../discovery/transactions.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import {
@@ -82,7 +91,7 @@ class RegistrationKeys {
     const { byPrefix: below } = await readPrefixes(this.#client, [prefix]);
     const existing = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));
     const wanted = pods.hasSynced ? this.#registrationsOf(pods.all()) : this.#inherited(existing);
-    const mark = agentKey(this.#options.node);
+    const mark = agentLivenessKey(this.#options.node);
     wanted.set(mark, this.#leasedKeys.get(mark) ?? this.#agentRecord());
     const gone = [...existing.keys()].filter((key) => !wanted.has(key));
     const put = [...wanted].filter(
@@ -131,7 +140,7 @@ class RegistrationKeys {
 
   /** Returns the registrations written during this boot, which stay in place until the API server has responded. */
   #inherited(existing: ReadonlyMap<string, string>): Map<string, string> {
-    const mark = existing.get(agentKey(this.#options.node));
+    const mark = existing.get(agentLivenessKey(this.#options.node));
     if (mark === undefined || bootOf(mark) !== this.#options.bootId) return new Map();
     return new Map([...existing].filter(([key]) => parseNodeKey(key).kind === 'instance'));
   }
@@ -139,7 +148,7 @@ class RegistrationKeys {
 
 function bootOf(mark: string): string | undefined {
   try {
-    return agentSchema.safeParse(JSON.parse(mark)).data?.bootId;
+    return agentLivenessSchema.safeParse(JSON.parse(mark)).data?.bootId;
   } catch {
     return undefined;
   }

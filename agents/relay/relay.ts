@@ -7,7 +7,7 @@ import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { servicesAuthorityKey } from '../../domain/zone/steps/access-steps.ts';
-import { hostKeys, hostJoinRecordSchema, isExternalHostId } from '../../domain/hosts.ts';
+import { externalHostStoreKeys, externalHostInvitationSchema, isExternalHostId } from '../../domain/hosts.ts';
 import { RELAYED_STORE_KEYS } from '../host/relayed-store.ts';
 import type { MachineStore } from '../host/store.ts';
 
@@ -33,11 +33,11 @@ export async function handleRelayRequest(
 ): Promise<RelayResponse> {
   const { path, from, bearer, body } = request;
   const [, id = '', key = ''] = /^\/([^/]+)\/(.+)$/.exec(path) ?? [];
-  const keys = hostKeys(zone, id);
+  const keys = externalHostStoreKeys(zone, id);
   const text = isExternalHostId(id) ? await store.get(keys.invitation) : undefined;
   if (text === undefined)
     return [410, `${zone} expects no such host: its join has not begun or has failed, or it was removed`];
-  const invitation = readStored(hostJoinRecordSchema, text, keys.invitation);
+  const invitation = readStored(externalHostInvitationSchema, text, keys.invitation);
   if (from !== invitation.address)
     return [403, `the request came from ${from}, but the join script was issued for a different address`];
   if (key === 'claim') return claim(store, keys.claim, invitation, request);

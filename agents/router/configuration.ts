@@ -1,8 +1,8 @@
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { digestInConfig } from '../../domain/discovery/haproxy.ts';
+import { haproxyConfigDigest } from '../../domain/discovery/haproxy.ts';
 import type { HaproxyProcess, HaproxyState } from './haproxy-process.ts';
-import { changeServers, matchesConfig } from './servers.ts';
+import { updateHaproxyServers, haproxyServersMatchConfig } from './servers.ts';
 
 const LOAD_MS = 10_000;
 /** HAProxy keeps removed servers in memory. Beyond this many it is reloaded, once the config has been stable. */
@@ -37,7 +37,7 @@ export class RouterConfiguration {
 
   /** Whether HAProxy must reload to apply a config. Adding or removing servers needs only its runtime API. */
   needsReload(config: string): boolean {
-    return digestInConfig(this.read() ?? '') !== digestInConfig(config);
+    return haproxyConfigDigest(this.read() ?? '') !== haproxyConfigDigest(config);
   }
 
   /**
@@ -50,7 +50,7 @@ export class RouterConfiguration {
     const isNew = before !== config;
     if (isNew) this.changedAt = Date.now();
     if (!this.needsReload(config)) {
-      const changed = await changeServers(this.#haproxy, await this.#running(), config);
+      const changed = await updateHaproxyServers(this.#haproxy, await this.#running(), config);
       if (changed !== undefined) {
         // HAProxy accepted each server through the runtime API, so the file needs no validation.
         if (isNew) this.#write(config);
@@ -59,7 +59,9 @@ export class RouterConfiguration {
     }
     if (isNew) await this.#validateAndWrite(config);
     const running = await this.#running();
-    return matchesConfig(running.current, config) ? running : this.#reload(running, config, before);
+    return haproxyServersMatchConfig(running.current, config)
+      ? running
+      : this.#reload(running, config, before);
   }
 
   #hasManyRemovedServers({ current }: HaproxyState): boolean {
@@ -76,9 +78,9 @@ export class RouterConfiguration {
     await this.#haproxy.reload();
     const loaded = await this.#haproxy.loadedWithin(
       LOAD_MS,
-      ({ current }) => current?.pid !== former.current?.pid && matchesConfig(current, config),
+      ({ current }) => current?.pid !== former.current?.pid && haproxyServersMatchConfig(current, config),
     );
-    if (matchesConfig(loaded.current, config)) return loaded;
+    if (haproxyServersMatchConfig(loaded.current, config)) return loaded;
     if (before !== undefined && before !== config) this.#write(before);
     throw new Error('haproxy validated the configuration but did not load it');
   }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { digestInConfig } from '../../domain/discovery/haproxy.ts';
+import { haproxyConfigDigest } from '../../domain/discovery/haproxy.ts';
 import { parseHaproxyServers } from '../../domain/discovery/haproxy-servers.ts';
 import type { HaproxyProcess, HaproxyState, RouterProcess } from './haproxy-process.ts';
 
@@ -7,8 +7,8 @@ import type { HaproxyProcess, HaproxyState, RouterProcess } from './haproxy-proc
 const SETTLE_MS = 20;
 
 /** True if a process routes to exactly the servers in this config. */
-export function matchesConfig(process: RouterProcess | undefined, config: string): boolean {
-  if (process === undefined || process.description !== digestInConfig(config)) return false;
+export function haproxyServersMatchConfig(process: RouterProcess | undefined, config: string): boolean {
+  if (process === undefined || process.description !== haproxyConfigDigest(config)) return false;
   const wanted = parseHaproxyServers(config);
   const existing = [...process.servers].filter(([, { isOut }]) => !isOut);
   return (
@@ -23,14 +23,14 @@ export function matchesConfig(process: RouterProcess | undefined, config: string
  *
  * @returns the new state, or undefined if the change needs a reload
  */
-export async function changeServers(
+export async function updateHaproxyServers(
   haproxy: HaproxyProcess,
   before: HaproxyState,
   config: string,
 ): Promise<HaproxyState | undefined> {
   const process = before.current;
-  if (process === undefined || process.description !== digestInConfig(config)) return undefined;
-  if (matchesConfig(process, config)) return before;
+  if (process === undefined || process.description !== haproxyConfigDigest(config)) return undefined;
+  if (haproxyServersMatchConfig(process, config)) return before;
   const wanted = parseHaproxyServers(config);
   const hasAddressChanged = [...wanted].some(([name, { address }]) => {
     const existing = process.servers.get(name);
@@ -56,7 +56,7 @@ export async function changeServers(
     await sleep(SETTLE_MS);
   }
   const after = await haproxy.loaded();
-  return matchesConfig(after.current, config) ? after : undefined;
+  return haproxyServersMatchConfig(after.current, config) ? after : undefined;
 }
 
 const hasAll = (process: RouterProcess | undefined, wanted: ReadonlyMap<string, unknown>): boolean =>

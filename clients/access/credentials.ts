@@ -12,13 +12,13 @@ import {
   IDENTITY_PROOF_HEADER,
   accessRequestSignedText,
   type AccessRequest,
-  type AccessPass,
+  type UserAccessCertificates,
 } from '../../domain/access.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
-export interface ZoneCredentials extends AccessPass {
+export interface ZoneCredentials extends UserAccessCertificates {
   /** The user's private key in PEM format. */
   readonly privateKey: string;
 }
@@ -37,7 +37,7 @@ export async function requestZoneCredentials(zone: string): Promise<ZoneCredenti
   const pass = await withTemporal(async ({ context, client }) => {
     const proof = await withAws(context, ({ sts }) => signIdentityProof(sts, { zone, publicKey }));
     const request: AccessRequest = { zone, publicKey, proof };
-    return runQueryWorkflow<AccessPass>(client, 'LetIn', request).catch((error: unknown) => {
+    return runQueryWorkflow<UserAccessCertificates>(client, 'LetIn', request).catch((error: unknown) => {
       throw error instanceof WorkflowFailedError ? accessDeniedError(error) : error;
     });
   });

@@ -2,7 +2,7 @@
 import { CommanderError, type Command } from 'commander';
 import { EXIT, type ExitCode } from '../../connections/errors.ts';
 import { reportError } from '../terminal/failures.ts';
-import { withOutput, type Output } from '../terminal/output.ts';
+import { withRedirectedOutput, type Output } from '../terminal/output.ts';
 
 /** The command and all its subcommands, recursively. */
 export const flattenCommands = (command: Command): Command[] => [
@@ -23,7 +23,7 @@ export async function runCommand(
     });
   }
   try {
-    await withOutput(output, () => program.parseAsync(args, { from: 'user' }));
+    await withRedirectedOutput(output, () => program.parseAsync(args, { from: 'user' }));
     return Number(process.exitCode ?? 0) as ExitCode;
   } catch (error) {
     if (!(error instanceof CommanderError)) return reportError(error, output) as ExitCode;

@@ -14,7 +14,7 @@ import { zoneStoreIssues } from '../zone-store.ts';
 import { dnsDelegationIssues } from '../delegation.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { workerPermissionIssues, workerPrincipalArns, type DoctorContext } from './permissions.ts';
-import { isAccessDenied, type ReportSkipped } from './skipping.ts';
+import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 import { volumeKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
 import { temporalTlsIssues } from '../temporal-identity.ts';
@@ -45,7 +45,7 @@ export interface DoctorOptions {
 /** Returns an empty issue list, for a check that throws if it finds a problem. */
 const noIssues = (): readonly InputIssue[] => [];
 
-type Check = readonly [check: string, run: (skip: ReportSkipped) => Promise<readonly InputIssue[]>];
+type Check = readonly [check: string, run: (skip: SkippedCheckReporter) => Promise<readonly InputIssue[]>];
 
 /** Runs all checks concurrently and returns every problem found. */
 export async function runDoctorChecks(

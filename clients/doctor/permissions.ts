@@ -7,9 +7,13 @@ import type { InputIssue } from '../../domain/errors.ts';
 import { partitionOf } from '../../domain/aws/partitions.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
-import { workerPolicy, type PolicyTarget, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
+import {
+  workerPolicy,
+  type IamPolicyArnParams,
+  type PolicyStatement,
+} from '../../domain/iam/worker-policies.ts';
 import { getCallerIdentity, type AwsCallerIdentity } from '../account.ts';
-import { isAccessDenied, type ReportSkipped } from './skipping.ts';
+import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 
 export interface DoctorContext {
   readonly aws: AwsClients;
@@ -26,7 +30,7 @@ export interface DoctorContext {
 export async function workerPermissionIssues(
   doctor: DoctorContext,
   host: WorkerRole,
-  skip: ReportSkipped,
+  skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const { aws, context, caller, onWorker } = doctor;
   const place = { region: context.aws.region, accountId: caller.accountId, bucket: context.store.bucket };
@@ -82,7 +86,7 @@ async function refusedRole(
   { aws, caller, onWorker }: DoctorContext,
   host: WorkerRole,
   arn: string,
-  skip: ReportSkipped,
+  skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const role = onWorker ? undefined : await readableRole(aws, arn.split('/').at(-1) ?? '');
   if (/"(AWS|Federated)"\s*:/.test(decodeURIComponent(role?.AssumeRolePolicyDocument ?? ''))) {
@@ -147,14 +151,14 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
 /** Returns the actions that IAM's simulator denies. Requests are sequential, because IAM has low rate limits. */
 async function simulateAll(
   aws: AwsClients,
-  place: PolicyTarget,
+  place: IamPolicyArnParams,
   principal: string,
   statements: readonly PolicyStatement[],
 ): Promise<string[]> {
   const refused: string[] = [];
   for (const statement of statements) {
     const pairs = statement.Action.flatMap((action) =>
-      simulatedResources(action, statement.Resource, place).map((resource) => ({ action, resource })),
+      arnsForPolicySimulation(action, statement.Resource, place).map((resource) => ({ action, resource })),
     );
     for (const [resource, group] of Map.groupBy(pairs, (pair) => pair.resource)) {
       const Action = group.map(({ action }) => action);
@@ -315,10 +319,10 @@ const TYPES: readonly (readonly [actions: RegExp, type: string])[] = [
  *
  * @param patterns the `Resource` of the statement that allows the action
  */
-export function simulatedResources(
+export function arnsForPolicySimulation(
   action: string,
   patterns: readonly string[],
-  { region, accountId }: PolicyTarget,
+  { region, accountId }: IamPolicyArnParams,
 ): string[] {
   if (patterns.includes('*')) return ['*'];
   const [, example] = EXAMPLES.find(([actions]) => actions.test(action)) ?? [];

@@ -1,6 +1,6 @@
 /** A check that `doctor` cannot run with its credentials is reported as skipped, never as passed. */
 
-export type ReportSkipped = (reason: string) => void;
+export type SkippedCheckReporter = (reason: string) => void;
 
 /** Whether AWS refused a request for lack of permission. `withAws` wraps such errors. */
 export const isAccessDenied = (error: unknown): boolean =>

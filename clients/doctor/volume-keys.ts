@@ -4,7 +4,7 @@ import { loadEc2Sdk, loadKmsSdk, type AwsClients } from '../../connections/aws.t
 import type { InputIssue } from '../../domain/errors.ts';
 import { VOLUME_KEY_ACTIONS } from '../../domain/aws/volume-keys.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { isAccessDenied, type ReportSkipped } from './skipping.ts';
+import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 
 export interface VolumeKeyUsage {
   readonly accountId: string;
@@ -17,7 +17,7 @@ export interface VolumeKeyUsage {
 export async function volumeKeyIssues(
   aws: AwsClients,
   use: VolumeKeyUsage,
-  skip: ReportSkipped,
+  skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const ofAccount = await aws.ec2
     .send(new (loadEc2Sdk().GetEbsDefaultKmsKeyIdCommand)({}))
@@ -66,7 +66,7 @@ async function whyUnusable(
   { kms }: AwsClients,
   KeyId: string,
   use: VolumeKeyUsage,
-  skip: ReportSkipped,
+  skip: SkippedCheckReporter,
 ): Promise<string | undefined> {
   const { DescribeKeyCommand, GetKeyPolicyCommand, NotFoundException } = loadKmsSdk();
   const described = await kms.send(new DescribeKeyCommand({ KeyId })).catch((error: unknown) => {

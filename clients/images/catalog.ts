@@ -79,7 +79,7 @@ export async function findVerifiedImage(
 }
 
 /** Lists the zones and instances that use the image. */
-export async function findImageUsers(
+export async function findResourcesUsingImage(
   { ec2 }: Pick<AwsClients, 'ec2'>,
   image: BakedImage,
   manifests: readonly ZoneManifest[],

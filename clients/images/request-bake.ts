@@ -3,7 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { bakeId, bakeWorkflowId, type BakeInputs } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { testedKubernetesVersion, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { verifyAccount } from '../account.ts';
 import { assertWithinQuotas } from '../quotas.ts';
@@ -79,7 +79,7 @@ export async function prepareBakeRequest(
       ...(rootVolume && { rootVolume }),
       ...(lacks.length > 0 && { lacks: [...lacks] }),
       ...(kubernetes !== undefined && { kubernetes }),
-      release: RELEASE,
+      release: ZONEWRIGHT_VERSION,
     },
   };
   const baked = await withAws(context, async (aws) => {
@@ -135,7 +135,7 @@ export async function uploadBakeRecipe(
  * Uploads the image's recipe if the zone has non-EC2 hosts, which install from it, and no bake will upload it. An
  * existing image might have been baked with another zone store.
  */
-export async function uploadRecipeForHosts(
+export async function uploadRecipeForExternalHosts(
   context: ZonewrightContext,
   { hosts }: Pick<ZoneSpec, 'hosts'>,
   bake: BakeRequest | undefined,

@@ -6,7 +6,7 @@ import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import { outdatedImageProblem, type Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';
+import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 
 const { paginateDescribeImages } = loadEc2Sdk();
 
@@ -90,7 +90,7 @@ export async function findZoneImage(
   if ('expected' in image) return image;
   const { agents, kubernetes } = image;
   const expected =
-    outdatedImageProblem(id, image.tags) ?? kubernetesMismatch(kubernetes, spec.kubernetes.version);
+    outdatedImageProblem(id, image.tags) ?? kubernetesVersionMismatch(kubernetes, spec.kubernetes.version);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>

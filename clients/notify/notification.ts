@@ -1,5 +1,5 @@
 /** The notification events, and the JSON payload that receivers get. */
-import type { Question } from '../../domain/explain.ts';
+import type { OperationQuestion } from '../../domain/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
 import type { RequiredTaskQueue } from '../operations/queues.ts';
@@ -24,7 +24,7 @@ export interface Notification {
   readonly operation?: Omit<OperationSummary, 'said'>;
   /** URL of the operation in the Temporal UI. */
   readonly link?: string;
-  readonly question?: Question;
+  readonly question?: OperationQuestion;
   /** Why the operation failed. */
   readonly error?: OperationFailure;
   readonly queue?: Omit<RequiredTaskQueue, 'zone'>;

@@ -12,7 +12,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { firstRunOf } from '../../domain/operations/operation-id.ts';
 import { withRedactedReason } from '../../domain/text/actors.ts';
-import { currentActor } from './actor.ts';
+import { currentUserIdentity } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
 
 export type OperationControl = 'pause' | 'resume' | 'abort' | 'decide';
@@ -51,7 +51,7 @@ export async function controlOperation(
   // Address the workflow's whole chain of runs, because Continue-As-New can start a new run at any moment.
   const firstExecutionRunId = firstRunOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
-  const args: [object] = [{ actor: currentActor(), ...withRedactedReason(request) }];
+  const args: [object] = [{ actor: currentUserIdentity(), ...withRedactedReason(request) }];
   const send = (timeoutMs: number): Promise<string> =>
     client.withDeadline(Date.now() + timeoutMs, () =>
       handle.executeUpdate<string, [object]>(control, { args, updateId }),

@@ -1,6 +1,6 @@
 /** Reads operation records from the zone store. Records outlive Temporal's retention period. */
 import { z } from 'zod';
-import type { Decision, Explanation, StepView } from '../../domain/explain.ts';
+import type { AnsweredQuestion, Explanation, StepView } from '../../domain/explain.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { parseOperationName } from './describe.ts';
@@ -22,7 +22,9 @@ export const operationRecordSchema = z.looseObject({
   endedAt: z.string().optional(),
   outcome: z.string().optional(),
   error: z.string().optional(),
-  decisions: z.array(z.custom<Decision>((one) => typeof one === 'object' && one !== null)).default([]),
+  decisions: z
+    .array(z.custom<AnsweredQuestion>((one) => typeof one === 'object' && one !== null))
+    .default([]),
   steps: z.array(z.custom<StepView>((step) => typeof step === 'object' && step !== null && 'step' in step)),
 });
 export type OperationRecord = z.output<typeof operationRecordSchema>;

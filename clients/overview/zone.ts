@@ -1,7 +1,7 @@
 /** Builds a zone's overview from its manifest, the zone store, EC2 and its Temporal worker. Read-only. */
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
-import type { Question } from '../../domain/explain.ts';
+import type { OperationQuestion } from '../../domain/explain.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -34,7 +34,7 @@ import { PartialReader, type UnavailableSource } from './partial-reader.ts';
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;
 
 export interface OpenOperation extends Omit<OperationSummary, 'said'> {
-  readonly question?: Question;
+  readonly question?: OperationQuestion;
 }
 
 export interface MachinesOverview {

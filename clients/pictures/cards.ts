@@ -9,7 +9,7 @@ export const STATUS_COLORS = {
 } as const;
 export type StatusTone = keyof typeof STATUS_COLORS;
 
-export interface Chip {
+export interface CardBadge {
   readonly words: string;
   readonly tone?: StatusTone;
 }
@@ -17,8 +17,8 @@ export interface Chip {
 export interface Card {
   readonly title: string;
   readonly about: string;
-  readonly is?: Chip;
-  readonly chips: readonly Chip[];
+  readonly is?: CardBadge;
+  readonly chips: readonly CardBadge[];
 }
 
 export interface PlacedCard {
@@ -37,14 +37,14 @@ const GAP = 8;
 /** The maximum number of chips (small labels) on a card. Any further ones are summarized as "N more". */
 const MAX_CHIPS = 24;
 
-interface PlacedChip extends Chip {
+interface PlacedChip extends CardBadge {
   readonly x: number;
   readonly y: number;
   readonly width: number;
 }
 
 /** Lays out chips left to right, wrapping at the given width. */
-function flow(chips: readonly Chip[], available: number): PlacedChip[] {
+function flow(chips: readonly CardBadge[], available: number): PlacedChip[] {
   const left = chips.length - MAX_CHIPS;
   const shown = left > 0 ? [...chips.slice(0, MAX_CHIPS), { words: `${left} more` }] : chips;
   let [x, y] = [0, 0];

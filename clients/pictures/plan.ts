@@ -2,7 +2,7 @@
 import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
 import { natGatewayAzLetters } from '../../domain/zone/steps/network-steps.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import type { Card, Chip } from './cards.ts';
+import type { Card, CardBadge } from './cards.ts';
 import { drawZoneLayout } from './zone.ts';
 
 const CHANGE_CHIPS = {
@@ -11,7 +11,7 @@ const CHANGE_CHIPS = {
   labelled: { words: '~ labelled', tone: 'doubtful' },
   deleted: { words: '− deleted', tone: 'bad' },
   stays: { words: 'unchanged', tone: 'quiet' },
-} as const satisfies Record<string, Chip>;
+} as const satisfies Record<string, CardBadge>;
 
 export type MachineChange = readonly [
   Pick<MachinePlan, 'name' | 'subnet' | 'privateIp' | 'instanceType'>,

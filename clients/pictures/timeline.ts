@@ -1,8 +1,13 @@
 /** Draws an operation's timeline: its steps, decisions, waits, retries and open question. */
 import { formatDuration } from '../../domain/durations.ts';
-import { formatPausingActor, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
+import {
+  formatPausedBy,
+  type AnsweredQuestion,
+  type Explanation,
+  type StepView,
+} from '../../domain/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import { formatActor } from '../../domain/text/actors.ts';
+import { formatUserIdentity } from '../../domain/text/actors.ts';
 import { isErrorRetry } from '../operations/retries.ts';
 import type { Documents } from '../terminal/documents.ts';
 import {
@@ -38,7 +43,7 @@ interface Line extends TimelineRow {
 }
 
 /** Draws an operation's timeline as SVG. @param now the current time in milliseconds since the epoch */
-export function drawTimeline(shown: ShownOperation, now: number): string {
+export function drawTimeline(shown: OperationDocument, now: number): string {
   const { operation } = shown;
   let bottom = TOP;
   const lines = rowsOf(shown, now).map((row): Line => {
@@ -58,7 +63,7 @@ export function drawTimeline(shown: ShownOperation, now: number): string {
   ]);
 }
 
-function drawHead({ operation }: ShownOperation): string[] {
+function drawHead({ operation }: OperationDocument): string[] {
   const { operation: name, type, state, actor = 'an unknown user', zone, startedAt } = operation;
   const started = `started ${startedAt.slice(0, 16).replace('T', ' ')} UTC by ${actor}`;
   const about = [type, zone, state, started].filter((one) => one !== undefined);
@@ -122,7 +127,7 @@ function drawTick(x: number, ms: number, span: number, bottom: number): string {
 
 // Converts an operation to timeline rows.
 
-export type ShownOperation = Documents['operation/1'];
+export type OperationDocument = Documents['operation/1'];
 
 /** Determines the colour of a row's bar. */
 export type TimelineRowKind = 'done' | 'running' | 'waits' | 'failed' | 'undone' | 'decided';
@@ -150,7 +155,7 @@ const KINDS: Readonly<Record<StepView['state'], TimelineRowKind>> = {
 };
 
 /** Builds an operation's timeline rows. Steps that are still running end at `now` (milliseconds since the epoch). */
-function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: number): TimelineRow[] {
+function rowsOf({ steps, explanation, decisions, record }: OperationDocument, now: number): TimelineRow[] {
   const decided = decisions ?? explanation?.decisions ?? record?.decisions ?? [];
   return [
     ...steps.map((step) => stepRow(step, now)),
@@ -159,11 +164,11 @@ function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: 
   ];
 }
 
-function decisionRow({ question, choice, reason, at, ...by }: Decision): TimelineRow {
+function decisionRow({ question, choice, reason, at, ...by }: AnsweredQuestion): TimelineRow {
   const [from, to] = [Date.parse(at), Date.parse(at)];
   const row = { kind: 'decided', from, to, status: `${formatTime(at)} UTC` } as const;
   const because = reason === '' ? {} : { note: `${reason} (${question})` };
-  return { ...row, words: `${formatActor(by)} decided: ${choice}`, ...because };
+  return { ...row, words: `${formatUserIdentity(by)} decided: ${choice}`, ...because };
 }
 
 function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: number): TimelineRow {
@@ -193,6 +198,6 @@ function openRows({ waits, retries = [], question, paused }: Explanation, now: n
         at === undefined ? [] : since('failed', `${activity}, attempt ${attempt}`, at, error),
       ),
     ...(question ? [since('waits', `asks: ${question.text}`, question.askedAt)] : []),
-    ...(paused ? [since('waits', `paused by ${formatPausingActor(paused)}`, paused.since)] : []),
+    ...(paused ? [since('waits', `paused by ${formatPausedBy(paused)}`, paused.since)] : []),
   ];
 }

@@ -12,7 +12,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { natGatewayFor, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../zones/machines.ts';
-import { drawCard, stackCards, STATUS_COLORS, type Card, type Chip, type PlacedCard } from './cards.ts';
+import { drawCard, stackCards, STATUS_COLORS, type Card, type CardBadge, type PlacedCard } from './cards.ts';
 import { svgArrow, truncateToWidth, TEXT_COLOR, MUTED_COLOR, svgDocument, svgText } from './svg.ts';
 
 const MARGIN = 20;
@@ -37,7 +37,7 @@ interface ZoneDrawing extends Pick<ZoneManifest, 'domain' | 'spec'> {
   /** The cards to draw, keyed by subnet name. A NAT gateway is the last card of its subnet. */
   readonly cards: ReadonlyMap<string, readonly Card[]>;
   readonly nats: readonly AzLetter[];
-  readonly is: Chip;
+  readonly is: CardBadge;
   /** The zone's public address. */
   readonly reached: string;
 }
@@ -165,20 +165,20 @@ function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetNa
   return cards;
 }
 
-function stateOf({ state, kubernetes }: MachineView): Chip {
+function stateOf({ state, kubernetes }: MachineView): CardBadge {
   if (state !== 'running') return { words: state, tone: state === 'unknown' ? 'quiet' : 'bad' };
   if (kubernetes === null) return { words: state, tone: 'quiet' };
   if (kubernetes.unready !== undefined) return { words: 'not ready', tone: 'bad' };
   return kubernetes.cordoned ? { words: 'cordoned', tone: 'doubtful' } : { words: 'ready', tone: 'good' };
 }
 
-const instanceChips = ({ kubernetes }: MachineView): Chip[] =>
+const instanceChips = ({ kubernetes }: MachineView): CardBadge[] =>
   (kubernetes?.instances ?? []).map(({ instance, ready }) =>
     ready ? { words: instance } : { words: `${instance} is not ready`, tone: 'bad' },
   );
 
 /** Builds a label for each border route, e.g. `/web/ → web`, `shop.example.com → web` or `TCP 7000 → db`. */
-const routesIn = ({ services, addresses }: ZoneOverview): Chip[] =>
+const routesIn = ({ services, addresses }: ZoneOverview): CardBadge[] =>
   services.flatMap(({ service, urls }) =>
     urls.map((url) => {
       const { protocol, hostname, port, pathname } = new URL(url);

@@ -13,13 +13,13 @@ import type { FileHashes } from './hashes.ts';
 import { archiveIssues, assertUnixScripts, type ArchiveSource } from './validate.ts';
 
 /** The properties of a machine image that determine which build of a tool it needs. */
-export interface ImageTarget {
+export interface ImageArchAndKubernetesVersion {
   readonly architecture: Recipe['architecture'];
   readonly kubernetes: string;
 }
 
 /** Resolves the path of a tool's file or folder: for the given image, or else for the local machine. */
-export type ToolResolver = ((name: string, image?: ImageTarget) => Promise<string>) & {
+export type ToolResolver = ((name: string, image?: ImageArchAndKubernetesVersion) => Promise<string>) & {
   readonly names?: () => Promise<readonly string[]>;
 };
 
@@ -29,7 +29,7 @@ export interface RecipeLayer extends Pick<Recipe, 'files' | 'units' | 'install'>
 }
 
 export interface RecipeSourceOptions {
-  readonly image: ImageTarget;
+  readonly image: ImageArchAndKubernetesVersion;
   readonly cache: string;
   readonly hashes: FileHashes;
   readonly resolveTool: ToolResolver;

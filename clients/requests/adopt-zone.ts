@@ -4,7 +4,7 @@ import type { AdoptionPlan, AdoptionProblem } from '../../domain/zone/operations
 import { formatTable } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { queryAdoptionPlan } from '../zones/inspect.ts';
-import { watchRulesText } from '../zones/watch.ts';
+import { autoReplaceRulesText } from '../zones/watch.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -44,7 +44,7 @@ function planText(found: AdoptionPlan): string {
     ...straysText(strays, removes),
     watch === null
       ? 'no watch to restore: automatic machine replacement was off'
-      : `watch to restore: ${watchRulesText(watch)}`,
+      : `watch to restore: ${autoReplaceRulesText(watch)}`,
     ...schedules.map(
       ({ id, type, everyMs, paused }) =>
         `schedule to restore: ${id} (${type} every ${formatDuration(everyMs)}${paused ? ', paused' : ''})`,

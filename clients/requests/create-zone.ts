@@ -6,12 +6,12 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { formatZonePlan, type PlanPrintContext } from '../../domain/zone/operations/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { assertNoUrlCredentialsInZone } from '../credentials-in-files.ts';
-import { uploadRecipeForHosts } from '../images/request-bake.ts';
+import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { drawPlan } from '../pictures/plan.ts';
 import { readPrices } from '../prices.ts';
 import { formatQuotaUsage } from '../quotas.ts';
 import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
-import { firstFreeZoneIndex, assertZoneHostedHere } from '../zones/zone-index.ts';
+import { firstFreeZoneIndex, assertZoneBelongsToAccount } from '../zones/zone-index.ts';
 import { uploadInitialResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
 import { assertNoCidrOverlap } from '../zones/placement.ts';
@@ -53,7 +53,7 @@ export async function prepareCreateZoneFromSpec(
   assertNoUrlCredentialsInZone(read.spec, file);
   // Check this first: another environment may have a zone with the same name.
   assertSpecMatchesContext(read.spec, context, file);
-  assertZoneHostedHere(read.spec, context, file);
+  assertZoneBelongsToAccount(read.spec, context, file);
   return withAws(context, async (aws) => {
     mustBeNew(await readManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
     assertNoCidrOverlap(file, read.spec, await listManifests(aws, context.store.bucket));
@@ -122,7 +122,7 @@ function requestOf(
         await uploadResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
         await uploadInitialResources(aws, context.store.bucket, prepared.resources);
       });
-      await uploadRecipeForHosts(context, spec, prepared.bake);
+      await uploadRecipeForExternalHosts(context, spec, prepared.bake);
     },
     done: createdText,
   });

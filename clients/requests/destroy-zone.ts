@@ -10,7 +10,7 @@ import {
   type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
 import { formatTable } from '../terminal/output.ts';
-import { findNamesPointingAt, readEnvironmentRecord } from '../zones/environment.ts';
+import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -36,7 +36,7 @@ export async function prepareDestroyZone(
     servicesIn(context, manifest),
     tryListClusterResources(sources, zone),
   ]);
-  const layers = zoneDeletionLayers(manifest);
+  const layers = zoneDeletionBatches(manifest);
   const parts = layers.flat();
   const hash = destroyHash(manifest);
   return operationRequest({
@@ -71,7 +71,7 @@ interface ResourceToDelete {
 }
 
 /** The resources to delete with a zone, in layers. Each layer is deleted before the next starts. */
-export const zoneDeletionLayers = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
+export const zoneDeletionBatches = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
   planDestroy(manifest).map((layer) =>
     layer.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
   );
@@ -91,7 +91,7 @@ async function assertNoDnsPointsAtZone(
   const [record, dnsRecords] = await withAws(context, (aws) =>
     Promise.all([
       readEnvironmentRecord(aws, context.store.bucket),
-      findNamesPointingAt(aws, context, manifest),
+      findDnsNamesPointingAtZone(aws, context, manifest),
     ]),
   );
   const refuse = (why: string, expectation: string) =>

@@ -1,6 +1,6 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import { planRetention, rulesText, type Retention } from '../../domain/etcd/retention.ts';
-import { withRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import { planRetention, retentionRulesText, type Retention } from '../../domain/etcd/retention.ts';
+import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { listZoneBackups, updateZoneRetention, readZoneRetention } from '../etcd/backups.ts';
 import { formatDuration, formatMegabytes, formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
@@ -30,10 +30,10 @@ export async function prepareEtcdBackup(
     readZoneRetention(context, zone),
   ]);
   const hasNewRules = Object.keys(rules).length > 0;
-  const next = hasNewRules ? withRules(now, rules) : now;
+  const next = hasNewRules ? withRetentionRules(now, rules) : now;
   const { keep, remove } = retentionAfterNextBackup(backups, next);
   const frequency = everyMs === undefined ? 'once' : `every ${formatDuration(everyMs)}`;
-  const change = hasNewRules ? `, as requested (currently ${rulesText(now.rules)})` : '';
+  const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
   const rows = [
     ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
     ...remove.map((backup) => [backup, 'delete', 'no rule keeps it']),
@@ -42,7 +42,7 @@ export async function prepareEtcdBackup(
     type: 'EtcdBackupRestore',
     id: `backup-${zone}`,
     question: `Back up etcd of ${domain}?`,
-    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${rulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
+    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${retentionRulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
     document: { zone, everyMs: everyMs ?? null, rules: next.rules, keep, remove },
     ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
     // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
@@ -51,7 +51,7 @@ export async function prepareEtcdBackup(
     ...(hasNewRules
       ? {
           provide: async () =>
-            void (await updateZoneRetention(context, zone, (all) => withRules(all, rules))),
+            void (await updateZoneRetention(context, zone, (all) => withRetentionRules(all, rules))),
         }
       : {}),
     done: backedUpText,

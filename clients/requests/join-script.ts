@@ -16,7 +16,7 @@ import { formatTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { authoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
-import { HOST_ID, hostSchema } from '../../domain/hosts.ts';
+import { EXTERNAL_HOST_ID_FORMAT, externalHostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/operations/join.ts';
 import { zoneOverview, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
@@ -55,9 +55,9 @@ export async function prepareJoinScript(
   { address, via, out, machine, expires = HOUR / 2 }: JoinScriptOptions,
 ): Promise<OperationRequest<'NodeJoin'>> {
   const [token, expiresAt] = [randomBytes(32).toString('hex'), new Date(Date.now() + expires).toISOString()];
-  const id = HOST_ID.prefix + randomBytes(HOST_ID.digits / 2).toString('hex');
+  const id = EXTERNAL_HOST_ID_FORMAT.prefix + randomBytes(EXTERNAL_HOST_ID_FORMAT.digits / 2).toString('hex');
   const host = parse(
-    hostSchema,
+    externalHostSchema,
     { id, address, via, expiresAt, tokenSha256: sha256Hex(token) },
     'the options',
   );

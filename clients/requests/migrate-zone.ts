@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { temporalForBorders } from '../../connections/contexts.ts';
+import { borderTemporalEndpoint } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
 import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
@@ -16,9 +16,9 @@ import {
   type MigratePlan,
   type MigrateRequest,
 } from '../../domain/zone/operations/migrate.ts';
-import { imageRelease } from '../../domain/zone/state/releases.ts';
+import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { uploadRecipeForHosts } from '../images/request-bake.ts';
+import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { listOperations } from '../operations/operations.ts';
 import { listSchedules, showSchedule } from '../operations/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
@@ -67,11 +67,11 @@ export async function prepareMigrateZone(
   return withAws(context, async (aws) => {
     const image = await chooseImage(sources, aws, manifest, options.image);
     const wanted = {
-      temporal: temporalForBorders(context),
+      temporal: borderTemporalEndpoint(context),
       schedules: await oldSchedules(client, aws, { bucket: context.store.bucket, zone }),
       directorsDown: options.directorsDown ?? (await areDirectorsDown(aws, manifest)),
     };
-    const provide = () => uploadRecipeForHosts(context, manifest.spec, image?.bake);
+    const provide = () => uploadRecipeForExternalHosts(context, manifest.spec, image?.bake);
     const request = (imageId: string) =>
       requestOf(sources, manifest, { ...wanted, imageId }, findings, provide);
     const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
@@ -93,7 +93,7 @@ async function chooseImage(
   { zone, spec, imageId }: ZoneManifest,
   given: string | undefined,
 ): Promise<Awaited<ReturnType<typeof resolveZoneImage>> | undefined> {
-  if (given === undefined && (await releaseOfImage(aws, imageId)) === RELEASE) return undefined;
+  if (given === undefined && (await releaseOfImage(aws, imageId)) === ZONEWRIGHT_VERSION) return undefined;
   // Using the built-in recipe instead of a custom one would silently drop the customizations.
   if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
     throw new ClientError(
@@ -106,12 +106,12 @@ async function chooseImage(
   const image = given ?? BUILTIN_RECIPE;
   const isAmi = /^ami-[0-9a-f]+$/.test(image);
   const release = isAmi ? await releaseOfImage(aws, image) : undefined;
-  if (release !== undefined && isOlderRelease(release, RELEASE))
+  if (release !== undefined && isOlderRelease(release, ZONEWRIGHT_VERSION))
     throw new ClientError(
       EXIT.usage,
       `Cannot migrate to image "${image}": it was baked by the older zonewright ${release}`,
       {
-        expectation: `an image baked by zonewright ${RELEASE}, or a recipe`,
+        expectation: `an image baked by zonewright ${ZONEWRIGHT_VERSION}, or a recipe`,
       },
     );
   const read = isAmi
@@ -121,7 +121,7 @@ async function chooseImage(
 }
 
 const releaseOfImage = async (aws: AwsClients, imageId: string): Promise<string | undefined> =>
-  imageRelease((await describeImageTags(aws, [imageId])).get(imageId) ?? {});
+  zonewrightVersionOfImage((await describeImageTags(aws, [imageId])).get(imageId) ?? {});
 
 /** True if too few directors are running for etcd to have a quorum. */
 async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promise<boolean> {

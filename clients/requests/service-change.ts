@@ -3,15 +3,15 @@ import { displayText } from '../../domain/display-text.ts';
 import {
   buildChangeRequest,
   serviceChangeText,
-  planRequiredChange,
+  planChangeOrThrow,
   queuedChangeHash,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import { displayedSpecDifferences } from '../../domain/services/plan/difference.ts';
-import { definitionsOf, assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
+import { definitionsOf, assertNamesAndPortsFree } from '../../domain/services/plan/name-conflicts.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
-import { specificationNotes } from '../../domain/services/kubernetes/shape.ts';
+import { serviceSpecWarnings } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
@@ -34,9 +34,9 @@ export async function prepareServiceChange(
   const services = withOAuth2ClientVersions(zoneState, { [service]: wanted.spec });
   const versioned = await withSecretVersions(context, services, `service "${service}"`);
   const desired = { ...wanted, options, spec: versioned[service] ?? wanted.spec };
-  const plan = planRequiredChange(buildChangeRequest(zoneState, desired, recorded[service]));
-  assertClaimsAreFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
-  const notes = specificationNotes(service, desired.spec);
+  const plan = planChangeOrThrow(buildChangeRequest(zoneState, desired, recorded[service]));
+  assertNamesAndPortsFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
+  const notes = serviceSpecWarnings(service, desired.spec);
   const request = operationRequest({
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,

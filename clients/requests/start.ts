@@ -4,7 +4,7 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { formatActor, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
+import { formatUserIdentity, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
 import type { Requester } from './start-options.ts';
 
 interface Start {
@@ -59,4 +59,4 @@ export async function startWorkflow(
 
 /** Who started the operation and why, as Markdown. */
 const detailsOf = (requester: Requester): string =>
-  escapeMarkdown(`started by ${formatActor(requester)}${reasonSuffix(requester.reason)}`);
+  escapeMarkdown(`started by ${formatUserIdentity(requester)}${reasonSuffix(requester.reason)}`);

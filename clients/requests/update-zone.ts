@@ -15,7 +15,7 @@ import { assertMachinesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { drawPlan } from '../pictures/plan.ts';
-import { uploadRecipeForHosts } from '../images/request-bake.ts';
+import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import {
   costsBeforeAndAfterUpdate,
@@ -54,7 +54,7 @@ export async function prepareUpdateZone(
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
     };
-    const provide = () => uploadRecipeForHosts(context, spec, found?.bake);
+    const provide = () => uploadRecipeForExternalHosts(context, spec, found?.bake);
     const request = (id: string, plan = planned(id)) =>
       requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences, provide);
     const initial = request(imageId, update);

@@ -14,13 +14,13 @@ import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedRecordsText, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
-import { findNamesPointingAt, listRecordSets } from '../zones/environment.ts';
+import { findDnsNamesPointingAtZone, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
-import { zoneDeletionLayers, formatDeletionTable } from './destroy-zone.ts';
+import { zoneDeletionBatches, formatDeletionTable } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
@@ -66,7 +66,7 @@ export async function prepareUpgradeZone(
   const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneFindings> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await listRecordSets(aws, hostedZoneId);
-    const dnsRecords = await findNamesPointingAt(aws, context, manifest);
+    const dnsRecords = await findDnsNamesPointingAtZone(aws, context, manifest);
     return {
       manifest,
       ground: await readZoneStateForManifest(aws, bucket, manifest),
@@ -101,7 +101,7 @@ function requestOf(
   const { spec, facts } = creation.input;
   const given = { spec: zoneSpecSchema.parse(spec), facts: zoneFactsSchema.parse(facts) };
   const plan = planUpgrade(old, { ...given, ...settings }, nodeUserData);
-  const deletions = zoneDeletionLayers(old.manifest);
+  const deletions = zoneDeletionBatches(old.manifest);
   return operationRequest({
     type: 'UpgradeZone',
     id: `upgrade-${zone}`,

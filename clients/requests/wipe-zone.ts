@@ -1,6 +1,6 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { mustBeWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
+import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
 import { formatTable } from '../terminal/output.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';
@@ -24,7 +24,7 @@ export async function prepareWipeZone(
   const { bucket } = context.store;
   const environment = context.environment.domain;
   await withAws(context, async (aws) =>
-    mustBeWipeable(zone, await readManifest(aws, bucket, zone), await readEnvironmentRecord(aws, bucket)),
+    assertZoneWipeable(zone, await readManifest(aws, bucket, zone), await readEnvironmentRecord(aws, bucket)),
   );
   const lost = { zone, environment };
   const found = await queryWipePlan(await temporal(), lost);

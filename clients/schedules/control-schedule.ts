@@ -1,7 +1,7 @@
 import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
-import { currentActor } from '../operations/actor.ts';
+import { currentUserIdentity } from '../operations/actor.ts';
 import { describeSchedule } from '../operations/read-schedules.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 
@@ -26,7 +26,7 @@ export async function setSchedulePaused(
       `Cannot ${paused ? 'pause' : 'resume'} schedule "${id}": it is ${is}`,
     );
   }
-  const note = `${paused ? 'paused' : 'resumed'} by ${currentActor()}${reasonSuffix(reason)}`;
+  const note = `${paused ? 'paused' : 'resumed'} by ${currentUserIdentity()}${reasonSuffix(reason)}`;
   const handle = client.schedule.getHandle(id);
   await (paused ? handle.pause(note) : handle.unpause(note));
   return { ...storedSchedule(found), paused, note };

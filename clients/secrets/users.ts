@@ -9,7 +9,7 @@ import { listSecretNames } from './store.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
 
 /** Maps each secret to the services and routers of active zones that use it, e.g. `web of zone03`. */
-export async function usersOfSecrets(
+export async function findSecretConsumers(
   context: ZonewrightContext,
   onUnreadable?: OnUnreadable,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
@@ -41,7 +41,7 @@ export async function assertSecretUnused(context: ZonewrightContext, name: strin
       expectation: nearest === undefined ? known : `did you mean "${nearest}"?`,
     });
   }
-  const users = (await usersOfSecrets(context)).get(name) ?? [];
+  const users = (await findSecretConsumers(context)).get(name) ?? [];
   if (users.length > 0)
     throw new ClientError(
       EXIT.refused,

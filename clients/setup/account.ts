@@ -24,7 +24,7 @@ export interface AccountSetup {
   readonly present: readonly RetainedResource[];
 }
 
-export interface SetupDocument {
+export interface AccountSetupReport {
   readonly accountId: string;
   /** Resources that already existed outside the stack. */
   readonly present: readonly RetainedResource[];

@@ -1,10 +1,10 @@
 /** Renders an operation's Slack message: its state, waits, open question, steps and buttons. */
 
 import {
-  pauseActor,
+  pausedByUser,
   type Explanation,
   type OperationProgress,
-  type Question,
+  type OperationQuestion,
   type ActivityRetry,
   type OperationWait,
 } from '../../domain/explain.ts';
@@ -15,7 +15,7 @@ import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwnTextObject } from '../mrkdwn.ts';
-import { codeBlock, truncateEscaped, slackDate, actorMention, sectionBlock } from './text.ts';
+import { codeBlock, truncateEscaped, slackDate, formatUserMention, sectionBlock } from './text.ts';
 
 export interface OperationView {
   /** Operation id, including the run. */
@@ -56,7 +56,7 @@ export function renderOperationMessage(view: OperationView): {
     ...retries.filter(isErrorRetry).map(retryText),
     ...(paused
       ? [
-          `paused by ${actorMention(pauseActor(paused))}, ${slackDate(paused.since)}${reasonSuffix(paused.reason)}`,
+          `paused by ${formatUserMention(pausedByUser(paused))}, ${slackDate(paused.since)}${reasonSuffix(paused.reason)}`,
         ]
       : []),
     ...(question ? [questionText(question)] : []),
@@ -91,7 +91,7 @@ const retryText = ({ activity, since, until, error }: ActivityRetry): string => 
   return `:warning: ${inlineCode(activity)} is failing${times}: ${escapeMrkdwn(truncate(error, 500))}`;
 };
 
-const questionText = ({ text, deadline, default: fallback }: Question): string =>
+const questionText = ({ text, deadline, default: fallback }: OperationQuestion): string =>
   `:question: *${escapeMrkdwn(text)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;
 
 /** Renders an operation's steps. Running steps show no duration, because it would change the message on every poll. */
@@ -103,7 +103,7 @@ function stepsBlock(progress: OperationProgress | undefined): object[] {
 
 function footerText({ explanation, startedAt, endedAt, link: url }: OperationView): string {
   const parts = [
-    `started by ${actorMention(explanation)} ${slackDate(startedAt)}${reasonSuffix(truncate(printable(explanation.reason), 500))}`,
+    `started by ${formatUserMention(explanation)} ${slackDate(startedAt)}${reasonSuffix(truncate(printable(explanation.reason), 500))}`,
     ...(endedAt === undefined ? [] : [`ended ${slackDate(endedAt)}`]),
     ...(url === undefined ? [] : [slackLink(url, 'Temporal UI')]),
   ];

@@ -4,7 +4,7 @@ import type { Client } from '@temporalio/client';
 import { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
-import { formatActor } from '../../domain/text/actors.ts';
+import { formatUserIdentity } from '../../domain/text/actors.ts';
 import { ambiguousDurationWarning } from '../duration.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
 import { controlOperation } from '../operations/controls.ts';
@@ -21,7 +21,7 @@ import type { ModalMetadata } from './modal.ts';
 import type { SlackPermissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
-import { truncateEscaped, encodePayload, sectionBlock, slackActor } from './text.ts';
+import { truncateEscaped, encodePayload, sectionBlock, slackUserIdentity } from './text.ts';
 import { parseSlashCommand } from './parse-command.ts';
 
 export interface SlackSender {
@@ -100,7 +100,7 @@ export class SlackRequests {
   ): Promise<string> {
     await this.mayControl(idempotencyKey.operation, sender);
     const { control, operation, question, choice, request } = idempotencyKey;
-    const by = { actor: slackActor(sender.user), actorName: sender.name, reason };
+    const by = { actor: slackUserIdentity(sender.user), actorName: sender.name, reason };
     const what = control === 'decide' ? { question: question ?? '', choice: choice ?? '' } : {};
     return controlOperation(this.#session.client, operation, control, { ...by, ...what }, request);
   }
@@ -129,7 +129,7 @@ export class SlackRequests {
     await this.#permissions.mustBeAllowed(user, 'start', command.type);
     const { options } = parsed;
     const fields = parseStartOptions((option) => options.get(option));
-    const requester = { actor: slackActor(user), actorName: name, ...fields };
+    const requester = { actor: slackUserIdentity(user), actorName: name, ...fields };
     const request = await command.prepare(this.#sources, { words: args, options, policy: this.#policy });
     return { request, asker: requester };
   }
@@ -151,7 +151,7 @@ export class SlackRequests {
     );
     const last = explanation.decisions.map(
       ({ question, choice, ...by }) =>
-        `${escapeMrkdwn(formatActor(by))} answered ${inlineCode(question)} with ${inlineCode(choice)}`,
+        `${escapeMrkdwn(formatUserIdentity(by))} answered ${inlineCode(question)} with ${inlineCode(choice)}`,
     );
     const more = [...notes, ...last].map(sectionBlock);
     return { text, blocks: [...blocks, ...more] };

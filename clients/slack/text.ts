@@ -1,6 +1,6 @@
 /** Slack text formatting: mrkdwn, mentions and localized dates. */
 import { truncate } from '../../domain/text/truncate.ts';
-import type { Decision } from '../../domain/explain.ts';
+import type { AnsweredQuestion } from '../../domain/explain.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, mrkdwnTextObject } from '../mrkdwn.ts';
 
 /** Truncates Slack-escaped text without splitting an HTML entity such as `&amp;`. */
@@ -41,10 +41,13 @@ export function slackDate(iso: string): string {
 }
 
 const ACTOR = 'slack:';
-export const slackActor = (user: string): string => `${ACTOR}${user}`;
+export const slackUserIdentity = (user: string): string => `${ACTOR}${user}`;
 
 /** Formats an actor: a mention for a Slack user, otherwise the actor's name. */
-export const actorMention = ({ actor, actorName }: Pick<Decision, 'actor' | 'actorName'>): string =>
+export const formatUserMention = ({
+  actor,
+  actorName,
+}: Pick<AnsweredQuestion, 'actor' | 'actorName'>): string =>
   /^slack:[UW][A-Z0-9]+$/.test(actor)
     ? `<@${actor.slice(ACTOR.length)}>`
     : escapeMrkdwnLine(actorName === undefined ? actor : `${actorName} (${actor})`);

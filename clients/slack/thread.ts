@@ -1,7 +1,7 @@
 /** The replies in an operation's Slack thread: failures, questions, decisions, pauses and the outcome. */
-import { pauseActor, type Explanation, type OperationProgress } from '../../domain/explain.ts';
+import { pausedByUser, type Explanation, type OperationProgress } from '../../domain/explain.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
-import { codeBlock, slackDate, actorMention } from './text.ts';
+import { codeBlock, slackDate, formatUserMention } from './text.ts';
 
 export interface ThreadReply {
   /** Identifies the event. Stable across polls, so that each reply is posted once. */
@@ -58,7 +58,7 @@ const decisions = ({ decisions: all }: Explanation): ThreadReply[] =>
   all.map(({ question, choice, reason, at, ...by }) => ({
     key: `decided:${question}:${at}`,
     at,
-    text: `:ballot_box_with_check: ${actorMention(by)} decided ${inlineCode(choice)}${reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`}`,
+    text: `:ballot_box_with_check: ${formatUserMention(by)} decided ${inlineCode(choice)}${reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`}`,
   }));
 
 const pauses = ({ paused }: Explanation): ThreadReply[] =>
@@ -68,7 +68,7 @@ const pauses = ({ paused }: Explanation): ThreadReply[] =>
         {
           key: `paused:${paused.since}`,
           at: paused.since,
-          text: `:double_vertical_bar: paused by ${actorMention(pauseActor(paused))}${paused.reason === '' ? '' : `: ${escapeMrkdwnLine(paused.reason)}`}`,
+          text: `:double_vertical_bar: paused by ${formatUserMention(pausedByUser(paused))}${paused.reason === '' ? '' : `: ${escapeMrkdwnLine(paused.reason)}`}`,
         },
       ];
 

@@ -4,7 +4,7 @@
  */
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
-import type { AccessPass } from '../../domain/access.ts';
+import type { UserAccessCertificates } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
@@ -33,7 +33,7 @@ import type { OperationRecord } from '../operations/records.ts';
 import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
-import type { SetupDocument } from '../setup/account.ts';
+import type { AccountSetupReport } from '../setup/account.ts';
 import type { WatchState } from '../zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 
@@ -230,7 +230,7 @@ export interface Documents {
   /** `aws policy`: IAM policies by worker role. */
   'policies/1': { readonly policies: Readonly<Record<string, object>> };
   /** `aws setup`: the planned or applied changes, and the resources that already existed. */
-  'setup/1': SetupDocument;
+  'setup/1': AccountSetupReport;
   /** `aws setup --template`: the CloudFormation template. */
   'template/1': { readonly template: object };
   /** `zone delegation`: for each zone, the NS record that its parent domain needs and the current name servers. */
@@ -244,7 +244,7 @@ export interface Documents {
   'diagnosis/1': DoctorReport;
 
   /** `zone kubeconfig`: the file that was written, its user and its expiry. `port` is the local port of `zone tunnel`. */
-  'kubeconfig/1': Pick<AccessPass, 'person' | 'may' | 'expiresAt'> & {
+  'kubeconfig/1': Pick<UserAccessCertificates, 'person' | 'may' | 'expiresAt'> & {
     readonly zone: string;
     readonly file: string;
     readonly context: string;

@@ -1,7 +1,7 @@
 /** Formats an operation's status for `op explain` and `op show`. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
-import { formatActor, reasonSuffix } from '../../domain/text/actors.ts';
+import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
 import type { ExplainResult } from '../operations/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
@@ -10,13 +10,13 @@ import { formatUnpolledQueueWarning, waitLines } from './screen.ts';
 
 /** Formats the line that names the user or schedule that started an operation, and the reason given. */
 export const formatStartedBy = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
-  `started by ${formatActor(explanation)}${reasonSuffix(explanation.reason)}`;
+  `started by ${formatUserIdentity(explanation)}${reasonSuffix(explanation.reason)}`;
 
 /** Formats one line for each question of an operation that has been answered. */
 export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
   decisions.map(
     ({ question, choice, at, reason, ...by }) =>
-      `decided: ${question}: ${choice} (${formatActor(by)}, ${formatTime(at)}${reasonSuffix(reason)})`,
+      `decided: ${question}: ${choice} (${formatUserIdentity(by)}, ${formatTime(at)}${reasonSuffix(reason)})`,
   );
 
 /** The operation's result as YAML; empty if it has none. */

@@ -40,7 +40,7 @@ const jsonOf = (document: Document): string =>
 const currentOutput = new AsyncLocalStorage<Output>();
 
 /** Sends the output of all commands started inside `run` to `output`, regardless of their flags. */
-export const withOutput = <T>(output: Output, run: () => T): T => currentOutput.run(output, run);
+export const withRedirectedOutput = <T>(output: Output, run: () => T): T => currentOutput.run(output, run);
 
 const write = (stream: NodeJS.WriteStream, text: string): void => {
   if (text !== '') stream.write(`${text.trimEnd()}\n`);

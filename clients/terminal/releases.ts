@@ -4,7 +4,7 @@ import type { MachineRelease } from '../../domain/zone/state/releases.ts';
 import { formatTable } from './output.ts';
 
 /** Formats a table of the zonewright release on each group of similar machines, then warns of outdated borders. */
-export function releaseLines(zone: string, releases: readonly MachineRelease[]): string[] {
+export function machineReleaseTableLines(zone: string, releases: readonly MachineRelease[]): string[] {
   const groups = Map.groupBy(releases, ({ role, release, imageId, agents, activities }) =>
     JSON.stringify([role, release, imageId, agents, activities]),
   );

@@ -1,9 +1,9 @@
 /** Shows an operation's progress: redrawn in place on a terminal, and as one line per change otherwise. */
 import { createColors } from 'picocolors';
 import {
-  formatPausingActor,
+  formatPausedBy,
   type Explanation,
-  type Question,
+  type OperationQuestion,
   type ActivityRetry,
   type StepView,
 } from '../../domain/explain.ts';
@@ -60,7 +60,7 @@ function noticesOf(explanation: Explanation, live: boolean): Notice[] {
     notices.push({ lines: [retryLine(retry, live)], key, recurs: true });
   }
   if (paused) {
-    const line = `paused by ${formatPausingActor(paused)} at ${formatTime(paused.since)}${reasonSuffix(paused.reason)}`;
+    const line = `paused by ${formatPausedBy(paused)} at ${formatTime(paused.since)}${reasonSuffix(paused.reason)}`;
     notices.push({ lines: [line], key: `pause ${paused.since}`, recurs: false });
   }
   if (question) {
@@ -87,7 +87,7 @@ export const waitLines = (explanation: Explanation): string[] =>
 /** Formats a question, the command that answers it, and its default answer. */
 export const questionLines = (
   operation: string,
-  question: Question,
+  question: OperationQuestion,
   formatDeadline = formatDeadlineTime,
 ): string[] => [
   `asks: ${printableMessage(question.text)}`,

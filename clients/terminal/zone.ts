@@ -1,6 +1,6 @@
 /** Formats a zone for `zone show`: status and addresses first, open operations and problems last. */
 import { formatDuration } from '../../domain/durations.ts';
-import { rulesText } from '../../domain/etcd/retention.ts';
+import { retentionRulesText } from '../../domain/etcd/retention.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MachineView } from '../zones/machines.ts';
@@ -10,7 +10,7 @@ import type { UnavailableSource } from '../overview/partial-reader.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { certificateLines } from './certificates.ts';
 import { formatTable } from './output.ts';
-import { releaseLines } from './releases.ts';
+import { machineReleaseTableLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 
 export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string {
@@ -22,7 +22,7 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
     ...factLines(manifest, overview),
     ...formatUnavailableSources(unseen),
     ...(machines.length > 0 ? ['', machinesTable(machines)] : []),
-    ...releaseLines(manifest.zone, overview.releases ?? []),
+    ...machineReleaseTableLines(manifest.zone, overview.releases ?? []),
     ...(overview.certificates === undefined ? [] : certificateLines(overview.certificates)),
     ...(services.length > 0 ? ['', servicesTable(services)] : []),
     ...operationLines(overview),
@@ -54,7 +54,7 @@ function factLines(
           fact('proven', proven === null ? 'none' : `${proven.backup}, ${ago(proven.startedAt)}`),
           fact(
             'retention',
-            `${rulesText(retention.rules)}, and ${Object.keys(retention.pins).length} pinned`,
+            `${retentionRulesText(retention.rules)}, and ${Object.keys(retention.pins).length} pinned`,
           ),
         ]),
     ...(watched === undefined || watched === null

@@ -37,7 +37,7 @@ export const listRecordSets = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZ
   });
 
 /** Finds the environment's DNS names that currently point at a zone. */
-export function findNamesPointingAt(
+export function findDnsNamesPointingAtZone(
   aws: Pick<AwsClients, 'route53'>,
   { dns, environment }: ZonewrightContext,
   manifest: ZoneManifest,

@@ -9,7 +9,7 @@ import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import {
   MAX_RENDERED_BYTES,
   renderedResourcesKey,
-  withHostNetworkForRole,
+  withHostNetworkForAwsAccess,
   type RenderedResources,
   type ResourceSource,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -28,7 +28,7 @@ import {
   type StagedDocument,
 } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { borderActivities } from '../../domain/zone/state/border-activities.ts';
+import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderChart, type HelmSettings } from './charts.ts';
 import { readKubernetesManifests } from './manifest-files.ts';
 
@@ -104,7 +104,7 @@ async function read(
   const planned = planApplyStages(installation, namespace, existing);
   const document = {
     ...planned,
-    objects: planned.objects.map((object) => withHostNetworkForRole(object, role)),
+    objects: planned.objects.map((object) => withHostNetworkForAwsAccess(object, role)),
   };
   for (const what of document.objects.flatMap(providedNamespacesAndApis)) existing.add(what);
   const tooLargeInline = checkObjects(name, document);
@@ -197,7 +197,7 @@ export function plannedResources(
   image: { readonly imageId?: string | undefined; readonly release?: string | undefined },
 ): RenderedResources[] {
   const { imageId, release } = image;
-  if (release === undefined || borderActivities(release).includes('resources.apply'))
+  if (release === undefined || activitiesServedByBorder(release).includes('resources.apply'))
     return rendered.map(({ name, digest, kinds, stages }) => ({ name, digest, kinds, stages }));
   const issue = (path: string, reason: string): InputIssue => ({
     path,

@@ -16,7 +16,7 @@ import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-reso
 import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
-import type { LostZone, WipePlan } from '../../domain/zone/operations/wipe.ts';
+import type { ZoneWithoutManifest, WipePlan } from '../../domain/zone/operations/wipe.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { noPollerError, TASK_PICKUP_MS, queuesWithWaitingTasks } from '../../connections/pollers.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
@@ -33,7 +33,7 @@ export const queryNodeLoad = (
   runQueryWorkflow<NodeDrainSummary>(client, 'LookAtNode', { zone, node, instanceId });
 
 /** Lists all AWS resources tagged with a zone. @throws {ClientError} if no Temporal worker responds */
-export async function queryWipePlan(client: Client, lost: LostZone): Promise<WipePlan> {
+export async function queryWipePlan(client: Client, lost: ZoneWithoutManifest): Promise<WipePlan> {
   const found = await runQueryWorkflow<WipePlan>(client, 'LookAtLostZone', { ...lost }, 3 * MINUTE);
   if (found !== undefined) return found;
   throw new ClientError(
@@ -45,7 +45,7 @@ export async function queryWipePlan(client: Client, lost: LostZone): Promise<Wip
 /** Compares a zone's stored state with AWS, to plan its adoption. @throws {ClientError} if no worker responds */
 export async function queryAdoptionPlan(
   client: Client,
-  wanted: LostZone & { readonly remove: boolean },
+  wanted: ZoneWithoutManifest & { readonly remove: boolean },
 ): Promise<AdoptionPlan> {
   const found = await runQueryWorkflow<AdoptionPlan>(client, 'LookAtFoundZone', { ...wanted }, 3 * MINUTE);
   if (found !== undefined) return found;

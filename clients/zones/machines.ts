@@ -4,7 +4,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { chunksOf, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import type { NodeState } from '../../domain/cluster.ts';
-import { isExternalHostId, HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
+import { isExternalHostId, EXTERNAL_HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
@@ -91,7 +91,7 @@ const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise
   // A non-EC2 host counts as running. Only its Kubernetes node status can show a failure.
   ...(machine.address && {
     state: 'running',
-    instanceType: HOST_PLACEHOLDERS.instanceType,
+    instanceType: EXTERNAL_HOST_PLACEHOLDERS.instanceType,
     privateIp: machine.address,
   }),
 });

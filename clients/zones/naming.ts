@@ -19,7 +19,7 @@ import { allPages } from '../../domain/pagination.ts';
 import {
   delegationRecord,
   delegationSetReference,
-  hostedZoneNumbers,
+  zoneNumbersOfAccount,
   parentDomainIssues,
   type DelegationSet,
   type DelegationStatus,
@@ -141,7 +141,7 @@ export async function listDelegations(context: ZonewrightContext, aws: Pick<AwsC
       },
     );
   }
-  const zones = hostedZoneNumbers(context.environment.zones).map(async (index) => {
+  const zones = zoneNumbersOfAccount(context.environment.zones).map(async (index) => {
     const named = await lookUpDelegation(
       context.dns,
       `${zoneName(index)}.${context.environment.domain}`,

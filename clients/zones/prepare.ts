@@ -1,7 +1,7 @@
 /** Gathers what is needed to plan a zone from its zone file: account facts, DNS, image and quotas. Read-only. */
 import { dirname } from 'node:path';
 import type { AwsClients } from '../../connections/aws.ts';
-import { temporalForBorders, type ZonewrightContext } from '../../connections/contexts.ts';
+import { borderTemporalEndpoint, type ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { closestServedDomain } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
@@ -9,9 +9,9 @@ import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
-import { imageRelease } from '../../domain/zone/state/releases.ts';
+import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';
+import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { verifyAccount } from '../account.ts';
 import { assertNoUrlCredentialsInZone, withoutChartCredentials } from '../credentials-in-files.ts';
@@ -159,14 +159,19 @@ export async function resolveZoneImage(
   if (id !== undefined) {
     const found = await findZoneImage(aws, id, spec);
     if ('id' in found)
-      return { ...factsIn(found), imageId: id, imageOwner: found.owner, release: imageRelease(found.tags) };
+      return {
+        ...factsIn(found),
+        imageId: id,
+        imageOwner: found.owner,
+        release: zonewrightVersionOfImage(found.tags),
+      };
     throw new InvalidInput(file, [{ path: 'image.id', value: id, expected: found.expected }]);
   }
   if (digest !== undefined) {
     const verified = await findVerifiedImage(aws, { recipeDigest: digest });
     const found = verified && (await findZoneImage(aws, verified.id, spec));
     if (found && 'id' in found)
-      return { ...factsIn(found), imageId: found.id, release: imageRelease(found.tags) };
+      return { ...factsIn(found), imageId: found.id, release: zonewrightVersionOfImage(found.tags) };
     const none = 'the recipe digest of a verified image, as "zonewright image list --json" shows it';
     throw new InvalidInput(file, [
       { path: 'image.digest', value: digest, expected: found?.expected ?? none },
@@ -182,7 +187,7 @@ export async function resolveZoneImage(
     ...(onProgress === undefined ? {} : { onProgress }),
   });
   const facts = factsIn(bake.input.content.recipe);
-  const expected = kubernetesMismatch(facts.kubernetes, spec.kubernetes.version);
+  const expected = kubernetesVersionMismatch(facts.kubernetes, spec.kubernetes.version);
   if (expected !== undefined)
     throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
   const { baked } = bake;
@@ -205,7 +210,7 @@ async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omi
     accountId,
     bucket: context.store.bucket,
     storePrefix: '',
-    temporal: temporalForBorders(context),
+    temporal: borderTemporalEndpoint(context),
     ...(hostedZone === undefined ? {} : { environmentHostedZoneId: hostedZone }),
   };
 }

@@ -3,13 +3,16 @@ import { loadEc2Sdk, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { collectPages } from '../../domain/pagination.ts';
-import { mustHaveCapableBorders, type OperationOnMachine } from '../../domain/zone/state/border-needs.ts';
+import {
+  assertBordersCanRunOperation,
+  type OperationOnMachine,
+} from '../../domain/zone/state/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   findMachineReleases,
   assertImagesNotOutdated,
   type MachineRelease,
-  type ReleaseSources,
+  type MachineReleaseLookups,
   type Tags,
 } from '../../domain/zone/state/releases.ts';
 
@@ -19,7 +22,7 @@ export function machineReleases(
   manifest: Pick<ZoneManifest, 'made'>,
   role?: string,
 ): Promise<MachineRelease[]> {
-  const sources: ReleaseSources = {
+  const sources: MachineReleaseLookups = {
     imageTags: (ids) => describeImageTags(aws, ids),
     text: ({ bucket, key }) => readObjectText(aws, bucket, key),
   };
@@ -32,7 +35,7 @@ export function assertBordersSupport(
   manifest: ZoneManifest,
   operation: OperationOnMachine,
 ): Promise<void> {
-  return mustHaveCapableBorders(manifest, operation, () =>
+  return assertBordersCanRunOperation(manifest, operation, () =>
     withAws(context, (aws) => machineReleases(aws, manifest, 'border')),
   );
 }

@@ -58,7 +58,7 @@ export async function readZoneWatchStatus(client: Client, zone: string): Promise
   }
 }
 
-export const watchRulesText = ({
+export const autoReplaceRulesText = ({
   afterMs,
   most,
   approvedBy,
@@ -67,7 +67,7 @@ export const watchRulesText = ({
 
 /** Formats the status of a ZoneWatch workflow as lines of text: its rules, and the machines that are down. */
 export const watchStatusLines = (watched: WatchStatus): string[] => [
-  watchRulesText(watched),
+  autoReplaceRulesText(watched),
   ...watched.off.map(
     (one) =>
       `${one.machine} is ${machineStateText(one)} since ${formatTime(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,

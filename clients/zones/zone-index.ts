@@ -3,7 +3,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { hostedZoneNumbers } from '../../domain/zone/dns/delegation.ts';
+import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { listManifests } from './manifests.ts';
@@ -14,7 +14,7 @@ type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;
 export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients, 's3'>): Promise<number> {
   const manifests = await listManifests(aws, context.store.bucket);
   const taken = manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
-  const hosted = hostedZoneNumbers(context.environment.zones);
+  const hosted = zoneNumbersOfAccount(context.environment.zones);
   const free = hosted.find((index) => !taken.includes(zoneName(index)));
   if (free !== undefined) return free;
   throw new ClientError(
@@ -25,12 +25,12 @@ export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients,
 }
 
 /** Throws `InvalidInput` if the context assigns the zone's number to another AWS account. */
-export function assertZoneHostedHere(
+export function assertZoneBelongsToAccount(
   { zone: value }: ZoneSpec,
   { name, environment }: Context,
   file: string,
 ): void {
-  const hosted = hostedZoneNumbers(environment.zones);
+  const hosted = zoneNumbersOfAccount(environment.zones);
   if (hosted.includes(value)) return;
   const expected = `a zone number that is assigned to this account by "environment.zones" of context "${name}": ${hosted.join(', ')}`;
   throw new InvalidInput(file, [{ path: 'zone', value, expected }]);

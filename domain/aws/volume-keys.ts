@@ -16,7 +16,7 @@ export const VOLUME_KEY_ACTIONS: readonly string[] = [
 /**
  * Lets EC2 use a volume's `kmsKey`, or the account's default EBS key, for the caller. It allows no direct call to KMS.
  */
-export function volumeKeyStatement({ region }: { readonly region: string }) {
+export function ebsKmsPolicyStatement({ region }: { readonly region: string }) {
   return {
     Effect: 'Allow' as const,
     Action: [...VOLUME_KEY_ACTIONS],

@@ -101,7 +101,7 @@ export const withoutConflictingClaims = (
 });
 
 /** True if the routing entry of a service matches its definition. */
-export const matchesDefinition = (
+export const routeMatchesDefinition = (
   definition: RoutingDefinition | undefined,
   view: ServiceRoute | undefined,
 ): boolean =>

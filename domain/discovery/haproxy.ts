@@ -44,7 +44,8 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
 }
 
 /** The digest in a configuration's `description`, as `show info` reports it. */
-export const digestInConfig = (config: string): string => /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
+export const haproxyConfigDigest = (config: string): string =>
+  /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
 
 const configDigest = (body: string, settings: RouterSettings): string =>
   `zonewright-${sha256Hex(`${global(settings)}\n${withoutServers(body)}`).slice(0, 32)}`;

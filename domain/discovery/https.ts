@@ -37,7 +37,7 @@ export interface PublicDomains {
 }
 
 /** The host names that need a certificate, starting with the border's. Empty if the zone has no HTTP service. */
-export function publicHosts(
+export function publicHostNames(
   services: ServiceRoutes,
   { domain, publicDomain, challenge }: PublicDomains,
 ): string[] {

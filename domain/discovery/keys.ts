@@ -45,7 +45,7 @@ export const nodePrefix = (node: string): string => `${NODES_PREFIX}${node}/`;
  * Returns the key that exists while a node's agent holds its etcd lease. It distinguishes a service instance that was
  * deregistered (the key exists) from one whose registration expired with the lease.
  */
-export const agentKey = (node: string): string => `${nodePrefix(node)}agent`;
+export const agentLivenessKey = (node: string): string => `${nodePrefix(node)}agent`;
 export const instanceRegistrationKey = (node: string, service: string, number: number): string =>
   `${nodePrefix(node)}${service}/${number}`;
 export const coordinationPrefix = (service: string): string => `${COORDINATION}${service}/`;

@@ -1,6 +1,6 @@
 import { INSTANCE_NUMBER, SERVICE_NAME, servicePrefix, SERVICES_PREFIX } from './keys.ts';
 import {
-  address,
+  ipAndPortSchema,
   definitionSchema,
   type EtcdEntry,
   type SkippedKey,
@@ -9,7 +9,7 @@ import {
 } from './values.ts';
 
 /** The keys and values of a service below `/services/`. */
-export function serviceKeys(name: string, view: ServiceRoute): ReadonlyMap<string, string> {
+export function serviceRouteEtcdEntries(name: string, view: ServiceRoute): ReadonlyMap<string, string> {
   const prefix = servicePrefix(name);
   const keys = new Map([[`${prefix}scheme`, view.scheme as string]]);
   if (view.hostPort !== undefined) keys.set(`${prefix}host_port`, String(view.hostPort));
@@ -69,7 +69,8 @@ function readKey(drafts: Map<string, Draft>, path: readonly string[], value: str
   if (more.length > 0 || index === undefined || !INSTANCE_NUMBER.test(index))
     return 'it is not a known key of the routing table';
   if (field === 'hosts') {
-    if (!address.safeParse(value).success) return `${JSON.stringify(value)} is not an address and port`;
+    if (!ipAndPortSchema.safeParse(value).success)
+      return `${JSON.stringify(value)} is not an address and port`;
     draft.hosts[Number(index)] = value;
     return undefined;
   }

@@ -10,7 +10,7 @@ import type { EtcdEntry } from './values.ts';
 /** The quota of a service below `/coordination/<service>/`, in bytes of keys and values. */
 export const SERVICE_QUOTA_BYTES = 64 * 2 ** 20;
 /** A service that exceeded its quota can write again once its data shrinks to this size. The gap prevents flapping. */
-export const WRITABLE_AGAIN_BYTES = SERVICE_QUOTA_BYTES / 2;
+export const QUOTA_LOW_WATERMARK_BYTES = SERVICE_QUOTA_BYTES / 2;
 
 /** `/overfull/<service>` marks a service that is over its quota. It can still read. */
 export const overQuotaMarkerSchema = z.object({ since: z.iso.datetime() });

@@ -6,7 +6,7 @@ import type { DiscoveryMember, ServiceRoute, ServiceRoutes } from './values.ts';
  * How long a node's instances stay routed after its lease expires. Leases are refreshed every third of their TTL, so
  * this is long enough to see whether the leases of the other nodes have expired too.
  */
-export const SILENT_NODE_GRACE_MS = 30_000;
+export const EXPIRED_NODE_LEASE_GRACE_MS = 30_000;
 
 export interface RoutingTableInput extends Omit<RoutingProjection, 'definitions'> {
   /** The current routing table. */
@@ -42,7 +42,7 @@ export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
     const node = nodeOf(address, members);
     if (node === undefined) return unread.members.size > 0;
     if (live.has(node)) return false;
-    const until = (silentSince.get(node) ?? now) + SILENT_NODE_GRACE_MS;
+    const until = (silentSince.get(node) ?? now) + EXPIRED_NODE_LEASE_GRACE_MS;
     if (!allSilent && until > now) recheckTimes.push(until);
     return allSilent || until > now;
   };

@@ -18,8 +18,10 @@ const hostName = z
     /^(?=.{1,253}$)([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
     'a host name',
   );
-export const ADDRESS = /^\d{1,3}(\.\d{1,3}){3}:\d{1,5}$/;
-export const address = z.string().regex(ADDRESS, 'an address and port, e.g. "10.64.0.5:8080"');
+export const IP_AND_PORT_PATTERN = /^\d{1,3}(\.\d{1,3}){3}:\d{1,5}$/;
+export const ipAndPortSchema = z
+  .string()
+  .regex(IP_AND_PORT_PATTERN, 'an address and port, e.g. "10.64.0.5:8080"');
 
 export const serviceName = z.string().regex(SERVICE_NAME, 'the name of a service');
 
@@ -73,11 +75,15 @@ export const definitionSchema = z.object({
 export type RoutingDefinition = z.output<typeof definitionSchema>;
 
 /** `/nodes/<node>/<service>/<number>`: the registration of a serving instance. */
-export const instanceRegistrationSchema = z.object({ address, pod: z.string(), uid: z.string() });
+export const instanceRegistrationSchema = z.object({
+  address: ipAndPortSchema,
+  pod: z.string(),
+  uid: z.string(),
+});
 export type InstanceRegistration = z.infer<typeof instanceRegistrationSchema>;
 
 /** The value of `/nodes/<node>/agent`, which exists while the node's agent holds its lease. */
-export const agentSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
+export const agentLivenessSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
 
 /** A router's status report: the value of `/routers/<instance id>`, which expires with the router's lease. */
 export const routerReportSchema = z.object({

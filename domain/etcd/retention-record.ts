@@ -56,7 +56,7 @@ export async function changeRetention(
   }
 }
 
-export const withRules = (record: RetentionRecord, rules: Partial<Retention>): RetentionRecord => ({
+export const withRetentionRules = (record: RetentionRecord, rules: Partial<Retention>): RetentionRecord => ({
   ...record,
   rules: { ...record.rules, ...rules },
 });

@@ -26,14 +26,14 @@ interface RetentionPolicy {
   readonly pins: Readonly<Record<string, { readonly actor: string }>>;
 }
 
-export interface KeptBackup {
+export interface RetainedBackup {
   readonly backup: string;
   /** The reasons for keeping it: `pinned by alice`, `newest proven`, `last`, `hourly 2026-01-31T12` … */
   readonly because: readonly string[];
 }
 
 export interface RetentionPlan {
-  readonly keep: readonly KeptBackup[];
+  readonly keep: readonly RetainedBackup[];
   /** The names of the backups to remove, oldest first. */
   readonly remove: readonly string[];
 }
@@ -122,7 +122,7 @@ export const mergeRetentionRules = (a: Retention, b: Retention): Retention => ({
 });
 
 /** Formats the rules: `last 3, hourly 24, daily 7, weekly 4`. */
-export const rulesText = ({ last, hourly, daily, weekly }: Retention): string =>
+export const retentionRulesText = ({ last, hourly, daily, weekly }: Retention): string =>
   `last ${last}, hourly ${hourly}, daily ${daily}, weekly ${weekly}`;
 
 const BUCKETS = {

@@ -28,7 +28,7 @@ export const lastOutputLines = (said: string | readonly string[]): string =>
     .join(' / ');
 
 /** The complete output on further lines, if it is longer than the last lines that are already shown. */
-export const outputAppendix = (said: string): string =>
+export const fullOutputIfTruncated = (said: string): string =>
   said.trim().split('\n').length > LINES ? `\n${said.trim()}` : '';
 
 export interface ExitedProgram {

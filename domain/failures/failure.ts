@@ -133,7 +133,7 @@ function grpcReason({ code, details, message }: Thrown): string | undefined {
 }
 
 /** Appends a remark in parentheses to the first line of a reason. */
-export const withRemark = (reason: string, remark: string): string =>
+export const appendToFirstLine = (reason: string, remark: string): string =>
   reason.replace(/\n|$/, (end) => ` (${remark})${end}`);
 
 /** Truncates text in the middle, because a message begins with what failed and ends with the cause. */

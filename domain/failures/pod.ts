@@ -1,7 +1,7 @@
 /** Explains why a pod is not ready, from its status and events. */
 import { NODE_CREDENTIALS_DIR } from '../services/spec/credentials.ts';
 import { NODE_SECRETS_DIR } from '../services/spec/secrets.ts';
-import { outputAppendix, exitCodeText, lastOutputLines } from './exit-reason.ts';
+import { fullOutputIfTruncated, exitCodeText, lastOutputLines } from './exit-reason.ts';
 
 interface Ended {
   readonly exitCode: number;
@@ -114,7 +114,7 @@ function endedText(
   const killed = events.findLast(({ reason: what }) => what === 'Killing' || what === 'Unhealthy');
   const because = words === '' ? killed?.message : words;
   const fallback = exitCode === 0 ? 'it exited, but a service must keep running' : 'it wrote no output';
-  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${outputAppendix(message)}`;
+  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${fullOutputIfTruncated(message)}`;
 }
 
 function lastWarning(events: readonly PodEvent[]): string | undefined {

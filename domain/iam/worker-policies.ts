@@ -6,10 +6,10 @@ import { permissionsBoundaryArn } from '../aws/account-names.ts';
 import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { TAG_RESTRICTED_ACTIONS, type IamPolicyName } from '../aws/worker-roles.ts';
-import { kinds, PKI_KINDS, resources, IN_ZONE_KINDS, type Kind } from '../resources/index.ts';
+import { kinds, PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../resources/index.ts';
 import { BALANCER_PREFIX } from '../resources/load-balancer.ts';
-import { SECRETS_KMS_KEY_ALIAS, storeKeyStatement } from '../store/keys.ts';
-import { volumeKeyStatement } from '../aws/volume-keys.ts';
+import { SECRETS_KMS_KEY_ALIAS, storeKmsPolicyStatement } from '../store/keys.ts';
+import { ebsKmsPolicyStatement } from '../aws/volume-keys.ts';
 import { CLOUD_ROLES, controllerPolicyStatements } from '../zone/spec/cloud-roles.ts';
 
 export interface PolicyStatement extends PolicyResourceScope {
@@ -22,7 +22,7 @@ export interface Policy {
   readonly Statement: readonly PolicyStatement[];
 }
 
-export function workerPolicy(host: IamPolicyName, place: PolicyTarget): Policy {
+export function workerPolicy(host: IamPolicyName, place: IamPolicyArnParams): Policy {
   const actions = kinds
     .filter((kind) => hostOf(kind) === host)
     .flatMap((kind): readonly string[] => resources[kind].actions);
@@ -38,11 +38,11 @@ export function workerPolicy(host: IamPolicyName, place: PolicyTarget): Policy {
     Version: '2012-10-17',
     Statement: [
       ...allowed,
-      storeKeyStatement(place),
+      storeKmsPolicyStatement(place),
       ...(host === 'zone'
         ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
         : []),
-      ...(host === 'aws' ? [tagsAtCreation(place), volumeKeyStatement(place)] : []),
+      ...(host === 'aws' ? [tagsAtCreation(place), ebsKmsPolicyStatement(place)] : []),
     ],
   };
 }
@@ -54,7 +54,7 @@ const MANAGED_POLICY_LIMIT = 6_144;
  * Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so
  * on.
  */
-export function managedPolicies(host: IamPolicyName, place: PolicyTarget): Record<string, Policy> {
+export function managedPolicies(host: IamPolicyName, place: IamPolicyArnParams): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
   for (const statement of Statement) {
@@ -70,11 +70,11 @@ export function managedPolicies(host: IamPolicyName, place: PolicyTarget): Recor
 
 const hostOf = (kind: Kind): IamPolicyName | undefined => {
   if ((PKI_KINDS as readonly Kind[]).includes(kind)) return 'pki';
-  return (IN_ZONE_KINDS as readonly Kind[]).includes(kind) ? undefined : 'aws';
+  return (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind) ? undefined : 'aws';
 };
 
 /** Denies all machines, whatever their role, permission to overwrite a zone's CAs, lock document or manifest. */
-const machineDenyStatement = ({ region, bucket }: PolicyTarget): PolicyStatement => ({
+const machineDenyStatement = ({ region, bucket }: IamPolicyArnParams): PolicyStatement => ({
   Effect: 'Deny',
   Action: ['s3:PutObject'],
   Resource: ['pki/*', 'fence.json', 'manifest.json'].map(
@@ -82,7 +82,7 @@ const machineDenyStatement = ({ region, bucket }: PolicyTarget): PolicyStatement
   ),
 });
 
-const tagsAtCreation = (place: PolicyTarget): PolicyStatement => ({
+const tagsAtCreation = (place: IamPolicyArnParams): PolicyStatement => ({
   Effect: 'Allow',
   Action: ['ec2:CreateTags'],
   ...EC2_RESOURCES(place),
@@ -128,7 +128,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
 };
 
 /** The region, account and zone store that a policy is for. */
-export interface PolicyTarget {
+export interface IamPolicyArnParams {
   readonly region: string;
   readonly accountId: string;
   readonly bucket: string;
@@ -141,14 +141,14 @@ export interface PolicyResourceScope {
 
 type Rule = readonly [
   actions: RegExp,
-  reach: (place: PolicyTarget, host: IamPolicyName) => PolicyResourceScope,
+  reach: (place: IamPolicyArnParams, host: IamPolicyName) => PolicyResourceScope,
 ];
 
-const arn = (service: string, path: string) => (place: PolicyTarget) =>
+const arn = (service: string, path: string) => (place: IamPolicyArnParams) =>
   `arn:${partitionOf(place.region)}:${service}:${path.replace('REGION', place.region).replace('ACCOUNT', place.accountId)}`;
 const to =
-  (...names: readonly ((place: PolicyTarget) => string)[]) =>
-  (place: PolicyTarget): PolicyResourceScope => ({ Resource: names.map((name) => name(place)) });
+  (...names: readonly ((place: IamPolicyArnParams) => string)[]) =>
+  (place: IamPolicyArnParams): PolicyResourceScope => ({ Resource: names.map((name) => name(place)) });
 /** The scope `Resource: *`, for actions that do not support resource-level permissions. */
 const ANYWHERE = (): PolicyResourceScope => ({ Resource: ['*'] });
 
@@ -161,7 +161,7 @@ const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn(
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
 const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
 
-const below = ({ region, bucket }: PolicyTarget, folders: readonly string[]): PolicyResourceScope => ({
+const below = ({ region, bucket }: IamPolicyArnParams, folders: readonly string[]): PolicyResourceScope => ({
   Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
 });
 
@@ -241,7 +241,7 @@ const RULES: readonly Rule[] = [
   ],
 ];
 
-function scopeOfAction(action: string, host: IamPolicyName, place: PolicyTarget): PolicyResourceScope {
+function scopeOfAction(action: string, host: IamPolicyName, place: IamPolicyArnParams): PolicyResourceScope {
   const [, scope] = RULES.find(([actions]) => actions.test(action)) ?? [];
   if (scope === undefined) throw new Error(`No policy rule defines the resources for the action "${action}"`);
   return scope(place, host);

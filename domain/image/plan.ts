@@ -4,7 +4,7 @@ import { MONITORING_AGENTS } from '../machines/monitoring.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { validateSteps, output, type OutputReference, type PlannedStep, type StepName } from '../plan.ts';
 import type { ImageFeature } from '../recipe.ts';
-import { storeKeyStatement } from '../store/keys.ts';
+import { storeKmsPolicyStatement } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
 import type { BakeInputs } from './bake.ts';
 
@@ -242,7 +242,7 @@ function access(
         statements: [
           { Effect: 'Allow', Action: ['s3:GetObject'], Resource: objects(read) },
           { Effect: 'Allow', Action: ['s3:PutObject'], Resource: objects(write) },
-          storeKeyStatement({ region, bucket }),
+          storeKmsPolicyStatement({ region, bucket }),
         ],
       },
       summary: `creating role ${name}`,

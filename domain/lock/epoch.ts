@@ -24,7 +24,7 @@ interface ZoneOwnership {
  * Whether a lock request is from `zone adopt`. It skips the queue, since queued operations might be from an earlier
  * epoch.
  */
-export const isAdoption = ({ type }: Pick<EpochRequest, 'type'>): boolean => type === ADOPTION;
+export const isAdoptZoneRequest = ({ type }: Pick<EpochRequest, 'type'>): boolean => type === ADOPTION;
 
 /**
  * Why a lock request does not belong to the zone's current epoch; `undefined` if it does.
@@ -36,7 +36,7 @@ export function staleEpochReason(
   request: EpochRequest,
   namespace: string,
 ): string | undefined {
-  if (isAdoption(request)) return undefined;
+  if (isAdoptZoneRequest(request)) return undefined;
   if (zone.namespace !== undefined && zone.namespace !== namespace)
     return `another Temporal namespace manages it; if that namespace is permanently gone, "zonewright zone adopt ${zone.zone}" takes the zone over`;
   if (zone.adopted !== undefined && (request.startedAt ?? request.askedAt) < zone.adopted)

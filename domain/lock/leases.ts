@@ -1,6 +1,6 @@
 /** The state machine of a zone's lock, as pure functions over the document in `fence.json`. */
 import { z } from 'zod';
-import { isAdoption } from './epoch.ts';
+import { isAdoptZoneRequest } from './epoch.ts';
 import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
 import { scopesConflict, lockScopeSchema } from './scope.ts';
 import { declareStoredFormat, type RawDocument } from '../store/formats.ts';
@@ -96,12 +96,12 @@ export const isLockHeld = ({ operation }: Pick<LockState, 'operation'>): boolean
  * An operation's liveness. `at work`: it is running. `ended`: it finished by itself, so none of its requests is in
  * flight. `lost`: it was terminated, reset or abandoned, and its requests may still take effect.
  */
-export type Liveness = 'at work' | 'ended' | 'lost';
+export type OperationLiveness = 'at work' | 'ended' | 'lost';
 
 /** What the lock manager has observed since it read the current lock state. */
 export interface LockObservations {
   /** The liveness of each lock holder and requester, keyed by operation id. */
-  readonly lives: ReadonlyMap<string, Liveness>;
+  readonly lives: ReadonlyMap<string, OperationLiveness>;
   /**
    * When the zone lock or a service lock was released. Set only once all API requests from before then have finished.
    */
@@ -129,10 +129,10 @@ export function nextLockState(
   }
   const isFree = holding.holders.every(({ operation }) => lives.get(operation) === 'ended');
   if (!isFree && quiet !== holding.since) return holding;
-  const first = queued.find(isAdoption) ?? queued[0];
+  const first = queued.find(isAdoptZoneRequest) ?? queued[0];
   if (first !== undefined) {
     const given = { ...holding, number, operation: first.operation, since: at, turns: 0, holders: [] };
-    const isNew = isAdoption(first);
+    const isNew = isAdoptZoneRequest(first);
     return admitRequests(isNew ? { ...given, epoch: holding.epoch + 1, adopted: at } : given, [first], at);
   }
   return holding.holders.length === 0 ? holding : { ...holding, holders: [] };

@@ -21,7 +21,7 @@ export const lockReleaseSchema = z.object({
   /** True if the operation destroyed the zone. The lock manager workflow then ends once its queue is empty. */
   last: z.boolean(),
 });
-export type LockRelease = z.output<typeof lockReleaseSchema>;
+export type LockReleaseRequest = z.output<typeof lockReleaseSchema>;
 
 /** The operation that holds the lease. */
 export interface LeaseOwner {

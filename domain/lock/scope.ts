@@ -14,7 +14,7 @@ export const lockScopeSchema = z.object({
 export type LockScope = z.output<typeof lockScopeSchema>;
 
 /** The input fields that name an operation's target. */
-export interface OperationTarget {
+export interface LockScopeInput {
   readonly zone?: string | undefined;
   readonly service?: string | undefined;
   /** The names of the services that the operation changes. */
@@ -22,7 +22,7 @@ export interface OperationTarget {
 }
 
 /** Returns what a service operation must lock: its services, or the whole zone if its input names none or too many. */
-export function lockScopeOf({ service, changes = [] }: OperationTarget): LockScope {
+export function lockScopeOf({ service, changes = [] }: LockScopeInput): LockScope {
   const services = service === undefined ? changes : [service];
   return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }

@@ -18,7 +18,7 @@ export interface Agent {
   /** The system user that the agent runs as and that owns its private keys. Default: root. */
   readonly user?: SystemUser;
   /** The certificates that the agent needs, keyed by certificate id. */
-  readonly certificates?: Readonly<Record<string, (host: AgentHost) => AgentCertificate>>;
+  readonly certificates?: Readonly<Record<string, (host: AgentMachine) => AgentCertificate>>;
   /** Set if the agent must be restarted when its certificates are renewed. Other agents reread them as needed. */
   readonly readsCertificatesOnce?: true;
   /** The agent's own section of `machine.json`. */
@@ -32,7 +32,7 @@ export interface Agent {
 
 export type Agents = Readonly<Record<string, Agent>>;
 
-export interface AgentHost {
+export interface AgentMachine {
   readonly instanceId: string;
   readonly role: MachineRole;
   /** True for a worker node that runs a router. */
@@ -149,7 +149,7 @@ export const agentSettingsFor = (
   );
 
 /** Returns the users that a machine's agents need in the service discovery etcd, keyed by certificate id. */
-export const discoveryUsers = (host: AgentHost, agents: Agents): Readonly<Record<string, DiscoveryUser>> =>
+export const discoveryUsers = (host: AgentMachine, agents: Agents): Readonly<Record<string, DiscoveryUser>> =>
   Object.fromEntries(
     agentsForRole(host.role, agents).flatMap(([, { certificates = {} }]) =>
       Object.entries(certificates).flatMap(([id, certificate]) => {

@@ -33,7 +33,7 @@ const PKI = '/etc/zonewright/pki';
 export const API_SERVERS_GROUP = 'zonewright:apiservers';
 
 /** The first director writes this file once the zone's RBAC roles are bound. */
-export const BOOTSTRAPPED_PATH = '/var/lib/zonewright/bootstrapped';
+export const RBAC_BOOTSTRAP_MARKER_PATH = '/var/lib/zonewright/bootstrapped';
 
 /**
  * Returns the profiles of all certificates that a machine needs, for its etcd and Kubernetes components and its agents.
@@ -110,7 +110,7 @@ function directorDrafts(facts: MachineFacts): Readonly<Record<string, Draft>> {
       ...clientOf('kubernetes', 'zonewright:bootstrap', `${KUBERNETES}/bootstrap-admin`, 'root'),
       organization: 'system:masters',
       lifetimeDays: 1,
-      neededUntil: BOOTSTRAPPED_PATH,
+      neededUntil: RBAC_BOOTSTRAP_MARKER_PATH,
     },
     // These two certificates match no etcd user, so they grant access only until authentication is enabled.
     'discovery-server': { ...discovery, usages: ['server', 'client'], path: `${PKI}/discovery-server` },

@@ -1,7 +1,7 @@
 /** The routers (HAProxy): one on each border, and optionally one on each worker node. */
 import { z } from 'zod';
 import type { Agent, AgentSettings } from './agent.ts';
-import { signIn } from './sign-in.ts';
+import { signInAgent } from './sign-in.ts';
 
 const FOLDER = '/var/lib/zonewright-router';
 /** The path of HAProxy's configuration file, which the agent that manages the router writes. */
@@ -44,7 +44,7 @@ export const haproxy = {
     service: [
       ...GROUP,
       "# For the sockets between the router and what signs people in, which is let into this folder and to no other's socket.",
-      `SupplementaryGroups=${signIn.user.name}`,
+      `SupplementaryGroups=${signInAgent.user.name}`,
       ...RUN,
     ],
   },

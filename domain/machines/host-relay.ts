@@ -14,7 +14,7 @@ export const HOST_SECRET_PATH = '/etc/zonewright/host-secret';
 export const externalHostsSetting = (zone: object): { readonly hosts?: true } =>
   'hosts' in zone && zone.hosts ? { hosts: true } : {};
 
-export const hostRelay = {
+export const externalHostRelayAgent = {
   on: ['border'],
   program: 'agents/host-relay.ts',
   settings: { key: 'hosts', schema: z.literal(true), of: ({ hosts }) => hosts },

@@ -1,6 +1,6 @@
 /** Optional monitoring agents: Prometheus and Alertmanager on the border, and an exporter on every machine. */
 import { z } from 'zod';
-import type { Agent, AgentHost, AgentSettings } from './agent.ts';
+import type { Agent, AgentMachine, AgentSettings } from './agent.ts';
 import { alertmanager } from './alerts.ts';
 
 const enabled = z.literal(true);
@@ -43,11 +43,11 @@ export const TEXTFILE_METRICS_DIR = '/var/lib/zonewright-metrics';
 /**
  * Name of the metric for when a certificate's renewal counts as late. Renewal is due after two thirds of its lifetime.
  */
-export const CERTIFICATE_LATE_METRIC = 'zonewright_certificate_late_timestamp_seconds';
+export const RENEWAL_OVERDUE_METRIC = 'zonewright_certificate_late_timestamp_seconds';
 /**
  * Returns when a renewal counts as late: halfway between its due time and the certificate's expiry, in milliseconds.
  */
-export const renewalLateAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
+export const renewalOverdueAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
 
 /** The built-in Kubernetes group that can read only metrics and health endpoints. */
 const READERS = 'system:monitoring';
@@ -96,7 +96,7 @@ const prometheus = {
   user: { name: 'zonewright-prometheus', description: 'Prometheus' },
   settings: MONITORING_SETTINGS,
   certificates: {
-    monitor: ({ instanceId }: AgentHost) => ({
+    monitor: ({ instanceId }: AgentMachine) => ({
       authority: 'kubernetes',
       commonName: `zonewright:monitor:${instanceId}`,
       organization: READERS,

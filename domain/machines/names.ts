@@ -16,7 +16,7 @@ export const DNS_FORWARDING_SETTINGS: AgentSettings<typeof forwarding> = {
   of: ({ forwarding: { allow, deny } }) => ({ allow: [...new Set(allow)], deny: [...new Set(deny)] }),
 };
 
-export const nameServer = {
+export const dnsServerAgent = {
   on: ['border'],
   user: { name: 'zonewright-names', description: 'Name server' },
   settings: DNS_FORWARDING_SETTINGS,

@@ -37,7 +37,7 @@ export const SIGN_IN_FILES = {
 } as const;
 export type SignInFiles = Readonly<Record<keyof typeof SIGN_IN_FILES, string>>;
 
-export const signIn = {
+export const signInAgent = {
   on: ['border'],
   onlyIfTold: true,
   user: { name: USER, description: 'Signs people in' },

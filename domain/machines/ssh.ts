@@ -3,7 +3,7 @@ import { SSH_HOST_FILES } from '../pki/authorities.ts';
 import { nodeName } from '../pki/facts.ts';
 import type { Agent } from './agent.ts';
 
-export const ssh = {
+export const sshdAgent = {
   on: ['border', 'director', 'worker'],
   readsCertificatesOnce: true,
   certificates: {

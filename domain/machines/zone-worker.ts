@@ -2,12 +2,12 @@
 import { z } from 'zod';
 import { ROOT_USER } from '../discovery/access.ts';
 import { zoneQueue } from '../queues.ts';
-import { type Agent, type AgentHost, type AgentSettings, nodeExecStart } from './agent.ts';
+import { type Agent, type AgentMachine, type AgentSettings, nodeExecStart } from './agent.ts';
 
 /** The Kubernetes group of the border's Temporal worker. The first director binds it to `cluster-admin`. */
 export const OPERATORS_GROUP = 'zonewright:operators';
 
-const operator = ({ instanceId }: AgentHost) => ({ commonName: `zonewright:border:${instanceId}` });
+const operator = ({ instanceId }: AgentMachine) => ({ commonName: `zonewright:border:${instanceId}` });
 
 const settings = z.strictObject({
   temporalAddress: z.string().min(1),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { OperationTarget } from '../lock/scope.ts';
+import type { LockScopeInput } from '../lock/scope.ts';
 
 /** The input fields that all operations share. Fields may be added, but never repurposed. */
 export const operationInput = z.strictObject({
@@ -36,11 +36,11 @@ export const operationInput = z.strictObject({
 export type OperationInput = z.infer<typeof operationInput>;
 
 /** True if the actor is a schedule, such as `schedule:nightly`. */
-export const isScheduleActor = (actor: string): boolean => actor.startsWith('schedule:');
+export const isStartedBySchedule = (actor: string): boolean => actor.startsWith('schedule:');
 
 /** Returns the actor name of the ZoneWatch workflow, which starts operations that a user has authorized in advance. */
-export const watchActor = (zone: string): string => `watch:${zone}`;
-export const isZoneWatchActor = (actor: string): boolean => actor.startsWith(watchActor(''));
+export const zoneWatchInitiatorName = (zone: string): string => `watch:${zone}`;
+export const isStartedByZoneWatch = (actor: string): boolean => actor.startsWith(zoneWatchInitiatorName(''));
 
 /** The input fields that all operations on an existing zone share. */
 export const zoneOperationInput = operationInput.extend({
@@ -52,7 +52,7 @@ export const zoneOperationInput = operationInput.extend({
 /** The total time limit that a schedule gives its operation. It is shorter than the schedule's interval. */
 export const timeLimitMsSchema = z.number().int().min(60_000);
 
-export type InputSchema = z.ZodType<OperationInput & OperationTarget>;
+export type InputSchema = z.ZodType<OperationInput & LockScopeInput>;
 
 /** The definition of an operation. The operation runtime enforces it, and the reference page is generated from it. */
 export interface OperationDefinition<S extends InputSchema = InputSchema> {

@@ -3,7 +3,7 @@ import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../zone/operations/join.ts';
 import { labelChangesSchema } from '../zone/operations/label.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
-import { hostSchema } from '../hosts.ts';
+import { externalHostSchema } from '../hosts.ts';
 
 /** How long a drain may take before the user is asked what to do. */
 export const drainDeadlineMs = z
@@ -41,7 +41,7 @@ export const nodeOperations = {
       machine: z.string().min(1),
       pool,
       /** Set for a host that is not an EC2 instance. */
-      host: hostSchema.optional(),
+      host: externalHostSchema.optional(),
     }),
   },
   NodeRemove: {

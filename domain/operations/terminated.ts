@@ -30,4 +30,4 @@ const SHARED: readonly Kind[] = [
 ];
 
 /** The resource kinds that belong exclusively to an operation that has no zone. */
-export const UNSHARED_RESOURCE_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));
+export const OPERATION_OWNED_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));

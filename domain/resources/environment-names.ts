@@ -19,7 +19,7 @@ export const trafficRecordSchema = dnsRecord.extend({
 /**
  * The DNS records that point an environment's wildcard and other names at the promoted zone. They change in one batch.
  */
-export const environmentNames = defineResourceKind({
+export const environmentDnsRecords = defineResourceKind({
   kind: 'environment-names',
   noun: 'DNS records of the environment',
   plan: z.strictObject({

@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import { hostJoinRecordSchema } from '../hosts.ts';
+import { externalHostInvitationSchema } from '../hosts.ts';
 import { defineResourceKind } from './resource.ts';
 
 /**
  * A machine outside EC2. Creating it stores a join invitation; it is ready once the machine has presented its join
  * token.
  */
-export const host = defineResourceKind({
+export const externalHost = defineResourceKind({
   kind: 'host',
   noun: 'host',
-  plan: hostJoinRecordSchema.extend({ zone: z.string() }),
+  plan: externalHostInvitationSchema.extend({ zone: z.string() }),
   ref: z.object({ id: z.string(), zone: z.string(), privateIp: z.string() }),
   identity: 'name',
   actions: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucketVersions'],

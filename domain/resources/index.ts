@@ -5,14 +5,14 @@ import { delegationSet } from './delegation-set.ts';
 import { discoveryMember } from './discovery-member.ts';
 import { disruptionBudget } from './disruption-budget.ts';
 import { dnsRecords } from './dns-records.ts';
-import { environmentNames } from './environment-names.ts';
+import { environmentDnsRecords } from './environment-names.ts';
 import { etcdBackup } from './etcd-backup.ts';
 import { elasticIp } from './elastic-ip.ts';
 import { elasticIpAssociation } from './elastic-ip-association.ts';
 import { etcdMember } from './etcd-member.ts';
 import { etcdVoter } from './etcd-voter.ts';
 import { healthCheck } from './health-check.ts';
-import { host } from './host.ts';
+import { externalHost } from './host.ts';
 import { hostedZone } from './hosted-zone.ts';
 import { image } from './image.ts';
 import { imageVerification } from './image-verification.ts';
@@ -70,14 +70,14 @@ export const resources = {
   'network-interface': networkInterface,
   'data-volume': dataVolume,
   instance: instance,
-  host: host,
+  host: externalHost,
   image: image,
   'image-verification': imageVerification,
   'delegation-set': delegationSet,
   'hosted-zone': hostedZone,
   'health-check': healthCheck,
   'dns-records': dnsRecords,
-  'environment-names': environmentNames,
+  'environment-names': environmentDnsRecords,
   authority: authority,
   'machine-certificates': machineCertificates,
   'store-document': storeDocument,
@@ -110,7 +110,7 @@ export const kinds = Object.keys(resources) as Kind[];
 /** Kinds whose activities run on the signer, the only Temporal worker that can read CA keys. */
 export const PKI_KINDS = ['authority', 'machine-certificates'] as const satisfies readonly Kind[];
 /** Resource kinds whose activities connect to the zone's machines, and so run on the border's Temporal worker. */
-export const IN_ZONE_KINDS = [
+export const KINDS_HANDLED_ON_BORDER = [
   'discovery-member',
   'node',
   'node-admission',

@@ -7,7 +7,13 @@ export const SECRETS_KMS_KEY_ALIAS = 'alias/zonewright';
  * Returns the IAM statement that lets S3 use any KMS key on the caller's behalf, only for objects in the zone store's
  * bucket. The bucket can be encrypted with any key. The statement allows no direct call to KMS.
  */
-export function storeKeyStatement({ region, bucket }: { readonly region: string; readonly bucket: string }) {
+export function storeKmsPolicyStatement({
+  region,
+  bucket,
+}: {
+  readonly region: string;
+  readonly bucket: string;
+}) {
   const partition = partitionOf(region);
   const store = `arn:${partition}:s3:::${bucket}`;
   return {

@@ -22,7 +22,7 @@ export const splitIntoPages = (text: string): string[] =>
   Array.from({ length: textPageAt(text, 0).pages }, (_, page) => textPageAt(text, page).text);
 
 /** Returns the name under which a workflow run stores its state at continue-as-new. Runs are numbered from 1. */
-export const runStateName = (run: number): string => `run-${run}`;
+export const continueAsNewStateName = (run: number): string => `run-${run}`;
 
 export interface TextPageId {
   readonly operation: string;

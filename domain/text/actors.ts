@@ -8,7 +8,7 @@ interface Person {
 }
 
 /** Formats an actor: `Alice Doe (slack:U123)`, `alice@example.com`. */
-export const formatActor = ({ actor, actorName }: Person): string =>
+export const formatUserIdentity = ({ actor, actorName }: Person): string =>
   printable(actorName === undefined ? actor : `${actorName} (${actor})`);
 
 /** Formats a reason as `: the reason`, to follow an actor's name; empty if there is no reason. */

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export interface ServerSettings {
+export interface NetnsServerSettings {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
@@ -17,12 +17,12 @@ export interface ServerSettings {
 const READY_MS = 15_000;
 const RESTART_DELAY_MS = 500;
 
-export class NamespaceServer {
-  readonly #settings: ServerSettings;
+export class NetnsServerProcess {
+  readonly #settings: NetnsServerSettings;
   #child: ChildProcess | undefined;
   #closing = false;
 
-  constructor(settings: ServerSettings) {
+  constructor(settings: NetnsServerSettings) {
     this.#settings = settings;
   }
 

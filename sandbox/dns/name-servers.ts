@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
 import { normalizeDnsName } from '../aws/route53/records.ts';
-import { NamespaceServer } from './child.ts';
+import { NetnsServerProcess } from './child.ts';
 import { WeightedRouting } from './weights.ts';
 import { renderNameServerFiles } from './zone-file.ts';
 
@@ -13,7 +13,7 @@ const RELOAD_DELAY_MS = 50;
 export class NameServers {
   readonly #route53: Route53;
   readonly #folder: string;
-  readonly #server: NamespaceServer;
+  readonly #server: NetnsServerProcess;
   readonly #domains: string[];
   #reloadTimer: NodeJS.Timeout | undefined;
   readonly #weights: WeightedRouting;
@@ -29,7 +29,7 @@ export class NameServers {
     this.#folder = options.folder;
     this.#domains = options.domains.map(normalizeDnsName);
     this.#weights = new WeightedRouting(options.route53.store, () => this.#scheduleReload());
-    this.#server = new NamespaceServer({
+    this.#server = new NetnsServerProcess({
       name: 'CoreDNS',
       command: options.coredns,
       args: ['-conf', join(options.folder, 'Corefile')],

@@ -8,7 +8,7 @@ import type { Route53 } from '../aws/route53/service.ts';
 import type { HostedZone } from '../aws/route53/store.ts';
 import { internetLinkAddresses } from '../network/names.ts';
 import { RESOLVER_SERVICE_ADDRESS, ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
-import { NamespaceServer } from './child.ts';
+import { NetnsServerProcess } from './child.ts';
 
 const HINTS = `. 60 IN NS a.root.sandbox-dns.\na.root.sandbox-dns. 60 IN A ${ROOT_NAME_SERVER_ADDRESS}\n`;
 
@@ -18,7 +18,7 @@ export async function startResolver(
   unbound: string,
   address: string,
   route53: Route53,
-): Promise<NamespaceServer> {
+): Promise<NetnsServerProcess> {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'root.hints'), HINTS);
   let views = '';
@@ -27,7 +27,7 @@ export async function startResolver(
     renameSync(join(folder, 'next.conf'), join(folder, 'unbound.conf'));
   };
   write();
-  const server = new NamespaceServer({
+  const server = new NetnsServerProcess({
     name: 'unbound',
     command: unbound,
     namespace,

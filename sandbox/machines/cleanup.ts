@@ -15,7 +15,7 @@ import {
   containerInitPid,
   killProcesses,
   nspawnProcessesBelow,
-  processesRootedBelow,
+  processesWithOverlayIn,
   startTicks,
 } from './processes.ts';
 
@@ -50,7 +50,7 @@ async function killMachines(home: string, instances: readonly string[]): Promise
     ...new Set([
       ...instances.flatMap((id) => recordedProcess(home, id)),
       ...nspawnProcessesBelow(folder),
-      ...processesRootedBelow(folder),
+      ...processesWithOverlayIn(folder),
     ]),
   ];
   // Repeat, because a machine that is still starting may appear after the first scan.

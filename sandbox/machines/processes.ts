@@ -35,7 +35,7 @@ export function containerInitPid(pid: number): number | undefined {
 }
 
 /** Processes whose root is an overlay with its upper layer in `folder`. Finds machines even without their records. */
-export function processesRootedBelow(folder: string): number[] {
+export function processesWithOverlayIn(folder: string): number[] {
   const upper = `upperdir=${folder}/`;
   return allProcesses().filter((pid) => {
     const mounts = readProc(pid, 'mountinfo') ?? '';

@@ -5,7 +5,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runHostCommand } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
-import { loopDevicesBelow } from './loop-devices.ts';
+import { loopDevicesInFolder } from './loop-devices.ts';
 
 export interface MachineVolume {
   readonly id: string;
@@ -35,7 +35,7 @@ async function openVolume(home: string, { id, gib }: MachineVolume): Promise<str
   const file = join(folder, 'data');
   const end = Date.now() + RELEASE_TIMEOUT_MS;
   // Two loop devices on the same file would not see each other's writes.
-  while (loopDevicesBelow(folder).length > 0) {
+  while (loopDevicesInFolder(folder).length > 0) {
     if (Date.now() > end)
       throw new MachineError(`Cannot attach volume "${id}": its previous machine has not released it`);
     await sleep(50);
@@ -47,7 +47,7 @@ async function openVolume(home: string, { id, gib }: MachineVolume): Promise<str
 
 /** Detaches a volume's loop devices. Idempotent. The kernel detaches a busy device when its last user closes it. */
 async function closeVolume(home: string, id: string): Promise<void> {
-  for (const device of loopDevicesBelow(folderOf(home, id)))
+  for (const device of loopDevicesInFolder(folderOf(home, id)))
     await runHostCommand('losetup', ['--detach', `/dev/${device}`]);
 }
 

@@ -2,7 +2,7 @@
 import { runHostCommand, runInNamespace } from './commands.ts';
 import { namespacePath } from './names.ts';
 import { LINK_GROUP } from './plan.ts';
-import type { LinkEnd, LinkPlan, NamespacePlan, NetworkPlan, IpStep } from './plan.ts';
+import type { LinkEnd, LinkPlan, NamespacePlan, NetworkPlan, ReversibleIpCommand } from './plan.ts';
 
 export const EMPTY_NETWORK_PLAN: NetworkPlan = { namespaces: [], links: [] };
 
@@ -90,7 +90,10 @@ async function updateNamespace(
 }
 
 /** The commands that turn one list of steps into another: removals in reverse order, then additions in order. */
-export function diffIpSteps(before: readonly IpStep[], after: readonly IpStep[]): readonly string[] {
+export function diffIpSteps(
+  before: readonly ReversibleIpCommand[],
+  after: readonly ReversibleIpCommand[],
+): readonly string[] {
   const had = new Set(before.map((step) => step.add));
   const has = new Set(after.map((step) => step.add));
   // `ip … replace` swaps an entry atomically. Removing the old one first would drop packets.

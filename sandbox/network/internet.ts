@@ -1,9 +1,15 @@
 /** The simulated internet: a namespace that connects VPCs (by Elastic IP), name servers, service addresses and the host. */
 import { AWS_SERVICE_ADDRESS, SERVICE_CIDR, TEMPORAL_SERVICE_ADDRESS } from './model.ts';
 import type { NetworkModel, SandboxAddresses, VpcModel } from './model.ts';
-import { COMPUTER_LINK, internetNamespaceName, internetLinkAddresses, natLink, routerLink } from './names.ts';
+import {
+  LINK_TO_LOCAL_HOST,
+  internetNamespaceName,
+  internetLinkAddresses,
+  natLink,
+  routerLink,
+} from './names.ts';
 import { declareNftChain, renderNftTable } from './plan.ts';
-import type { NamespacePlan, IpStep } from './plan.ts';
+import type { NamespacePlan, ReversibleIpCommand } from './plan.ts';
 import { activeNatGateways } from './route-tables.ts';
 
 /** The address on the host at which a sandbox service listens. */
@@ -33,7 +39,7 @@ const SETTINGS = {
 };
 
 /** Renders the internet namespace. It has no default route, so unknown destinations are unreachable. Pure. */
-export function renderInternet(model: NetworkModel, settings: NetworkSettings): NamespacePlan {
+export function renderInternetNamespace(model: NetworkModel, settings: NetworkSettings): NamespacePlan {
   return {
     name: internetNamespaceName(settings.addresses.index),
     settings: SETTINGS,
@@ -44,7 +50,7 @@ export function renderInternet(model: NetworkModel, settings: NetworkSettings): 
 
 function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): string {
   const service = (address: string, port: number, to: Endpoint): string =>
-    `iifname != "${COMPUTER_LINK}" ip daddr ${address} tcp dport ${port} dnat to ${to.host}:${to.port}`;
+    `iifname != "${LINK_TO_LOCAL_HOST}" ip daddr ${address} tcp dport ${port} dnat to ${to.host}:${to.port}`;
   return renderNftTable(
     [
       declareNftChain('translate-in', 'nat hook prerouting priority dstnat', [
@@ -60,23 +66,23 @@ function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): str
       declareNftChain('forward', 'filter hook forward priority filter', [
         'ct state established,related accept',
         'ct state invalid drop',
-        `oifname != "${COMPUTER_LINK}" ip daddr ${addresses.elasticCidr} accept`,
+        `oifname != "${LINK_TO_LOCAL_HOST}" ip daddr ${addresses.elasticCidr} accept`,
         // Of the host's ports, machines can reach only the AWS API proxy and Temporal, through the DNAT rules above.
-        `oifname "${COMPUTER_LINK}" ct status dnat accept`,
+        `oifname "${LINK_TO_LOCAL_HOST}" ct status dnat accept`,
         'drop',
       ]),
     ].join(''),
   );
 }
 
-function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): IpStep[] {
+function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): ReversibleIpCommand[] {
   const hosts = new Set([awsEndpoint.host, temporal.host].filter((host) => host !== addresses.computer));
   return [
     { add: 'link set lo up' },
-    { add: `addr replace ${addresses.internet} peer ${addresses.computer} dev ${COMPUTER_LINK}` },
-    { add: `link set ${COMPUTER_LINK} up` },
+    { add: `addr replace ${addresses.internet} peer ${addresses.computer} dev ${LINK_TO_LOCAL_HOST}` },
+    { add: `link set ${LINK_TO_LOCAL_HOST} up` },
     ...[...hosts].map((host) => ({
-      add: `route replace ${host}/32 via ${addresses.computer} dev ${COMPUTER_LINK}`,
+      add: `route replace ${host}/32 via ${addresses.computer} dev ${LINK_TO_LOCAL_HOST}`,
     })),
     // Any address of these blocks can be bound here without being added first.
     ...[SERVICE_CIDR, addresses.nameServerCidr].map((cidr) => ({
@@ -87,7 +93,7 @@ function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): IpSte
   ];
 }
 
-function renderVpc(model: NetworkModel, vpc: VpcModel): IpStep[] {
+function renderVpc(model: NetworkModel, vpc: VpcModel): ReversibleIpCommand[] {
   const nics = model.interfaces.filter((nic) => nic.vpcId === vpc.id && vpc.internetGateway);
   return [
     ...renderLink(
@@ -101,7 +107,7 @@ function renderVpc(model: NetworkModel, vpc: VpcModel): IpStep[] {
   ];
 }
 
-function renderLink(id: string, link: string, publicIps: readonly string[]): IpStep[] {
+function renderLink(id: string, link: string, publicIps: readonly string[]): ReversibleIpCommand[] {
   const { internet, router } = internetLinkAddresses(id);
   return [
     { add: `addr replace ${internet} peer ${router} dev ${link}` },

@@ -10,7 +10,7 @@ export const NETNS_FOLDER = '/run/netns';
 /** Name of the link from a VPC router's namespace to the simulated internet. */
 export const INTERNET_LINK = 'inet0';
 /** Name of the link from the simulated internet's namespace to the host. */
-export const COMPUTER_LINK = 'computer';
+export const LINK_TO_LOCAL_HOST = 'computer';
 /** Name of the only link of a machine. */
 export const MACHINE_LINK = 'host0';
 

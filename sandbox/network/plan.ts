@@ -1,7 +1,7 @@
 /** The host-level form of a sandbox's network: namespaces, their configuration, and the links between them. */
 
 /** An `ip` command and its inverse. A step without `remove` is undone by deleting its link. */
-export interface IpStep {
+export interface ReversibleIpCommand {
   readonly add: string;
   readonly remove?: string;
 }
@@ -13,7 +13,7 @@ export interface NamespacePlan {
   /** Text for `nft -f`, replaced as a whole in one transaction. */
   readonly ruleset: string;
   /** The `ip` commands that configure the namespace, in execution order. */
-  readonly steps: readonly IpStep[];
+  readonly steps: readonly ReversibleIpCommand[];
 }
 
 /** A veth pair. An end without a namespace is on the host. */

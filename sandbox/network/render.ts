@@ -1,5 +1,5 @@
 /** Converts the network model into a plan. Pure, so the same model always produces the same commands. */
-import { renderInternet } from './internet.ts';
+import { renderInternetNamespace } from './internet.ts';
 import type { NetworkSettings } from './internet.ts';
 import { renderMachineNamespace } from './machine-namespace.ts';
 import type { InterfaceModel, NetworkModel, VpcModel } from './model.ts';
@@ -22,7 +22,7 @@ export function renderNetwork(
   const placed = { ...model, interfaces };
   return {
     namespaces: [
-      renderInternet(placed, settings),
+      renderInternetNamespace(placed, settings),
       ...model.vpcs.map((vpc) => renderRouter(placed, vpc, index, cut)),
       ...interfaces.flatMap((nic) => {
         const subnet = subnets.get(nic.subnetId);
@@ -46,7 +46,7 @@ function computerPair(index: number): LinkPlan {
   return {
     ends: [
       { namespace: undefined, name: names.hostLinkName(index) },
-      { namespace: names.internetNamespaceName(index), name: names.COMPUTER_LINK },
+      { namespace: names.internetNamespaceName(index), name: names.LINK_TO_LOCAL_HOST },
     ],
   };
 }

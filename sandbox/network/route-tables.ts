@@ -2,7 +2,7 @@
 import { cidrContains } from './addresses.ts';
 import type { NatGatewayModel, NetworkModel, RouteModel, RouteTableModel, VpcModel } from './model.ts';
 import { INTERNET_LINK, interfaceLink, internetLinkAddresses, natLink, routingTableNumber } from './names.ts';
-import type { IpStep } from './plan.ts';
+import type { ReversibleIpCommand } from './plan.ts';
 
 /** The VPC's available NAT gateways whose subnet has a route to the internet gateway. */
 export function activeNatGateways(model: NetworkModel, vpc: VpcModel): readonly NatGatewayModel[] {
@@ -24,7 +24,7 @@ export function renderRouteTable(
   vpc: VpcModel,
   table: RouteTableModel,
   gateways: readonly NatGatewayModel[],
-): IpStep[] {
+): ReversibleIpCommand[] {
   const number = `table ${routingTableNumber(table.id)}`;
   // The local route always wins inside the VPC, so a route within its blocks would never be taken.
   const routes = table.routes.filter(
@@ -65,6 +65,6 @@ function nextHop(
 }
 
 /** A step that adds a route, replacing any route with the same destination. */
-export function routeStep(text: string, table: string, destination: string): IpStep {
+export function routeStep(text: string, table: string, destination: string): ReversibleIpCommand {
   return { add: `route replace ${text} ${table}`, remove: `route del ${destination} ${table}` };
 }

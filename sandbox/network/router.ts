@@ -11,7 +11,7 @@ import {
   routerNamespaceName,
   routingTableNumber,
 } from './names.ts';
-import type { NamespacePlan, IpStep } from './plan.ts';
+import type { NamespacePlan, ReversibleIpCommand } from './plan.ts';
 import { activeNatGateways, renderRouteTable, routeStep } from './route-tables.ts';
 import { METADATA_ADDRESS, VPC_RESOLVER_ADDRESS, renderRouterRules } from './router-rules.ts';
 
@@ -52,7 +52,7 @@ export function renderRouter(
   };
 }
 
-function renderAddresses(model: NetworkModel, vpc: VpcModel): IpStep[] {
+function renderAddresses(model: NetworkModel, vpc: VpcModel): ReversibleIpCommand[] {
   const gateways = model.subnets
     .filter((subnet) => subnet.vpcId === vpc.id)
     .map((subnet) => subnetAddress(subnet.cidr, 1));
@@ -71,7 +71,7 @@ function renderAddresses(model: NetworkModel, vpc: VpcModel): IpStep[] {
 }
 
 /** The implicit local route: a host route per interface, and a blackhole for the rest of the VPC's CIDR blocks. */
-function renderLocalTable(model: NetworkModel, vpc: VpcModel): IpStep[] {
+function renderLocalTable(model: NetworkModel, vpc: VpcModel): ReversibleIpCommand[] {
   const table = `table ${LOCAL_ROUTING_TABLE}`;
   const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   return [
@@ -81,7 +81,7 @@ function renderLocalTable(model: NetworkModel, vpc: VpcModel): IpStep[] {
       table,
       `${RESOLVER_SERVICE_ADDRESS}/32`,
     ),
-    ...interfaces.flatMap((nic): IpStep[] => {
+    ...interfaces.flatMap((nic): ReversibleIpCommand[] => {
       const link = interfaceLink(nic.id);
       return [
         { add: `link set ${link} up` },
@@ -92,7 +92,7 @@ function renderLocalTable(model: NetworkModel, vpc: VpcModel): IpStep[] {
   ];
 }
 
-function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): IpStep[] {
+function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): ReversibleIpCommand[] {
   const link = natLink(gateway.id);
   const subnet = model.subnets.find((each) => each.id === gateway.subnetId);
   return [
@@ -104,7 +104,7 @@ function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): IpStep[] 
 }
 
 /** Policy routing: the VPC's local table first, then the route table of the packet's source subnet. */
-function renderRules(model: NetworkModel, vpc: VpcModel): IpStep[] {
+function renderRules(model: NetworkModel, vpc: VpcModel): ReversibleIpCommand[] {
   const subnets = new Map(model.subnets.map((subnet) => [subnet.id, subnet]));
   return [
     { add: `rule add priority 100 lookup ${LOCAL_ROUTING_TABLE}` },
@@ -122,6 +122,6 @@ function renderRules(model: NetworkModel, vpc: VpcModel): IpStep[] {
   ];
 }
 
-function rule(text: string): IpStep {
+function rule(text: string): ReversibleIpCommand {
   return { add: `rule add priority 1000 ${text}`, remove: `rule del priority 1000 ${text}` };
 }

@@ -12,7 +12,7 @@ import { signIdentityProof } from '../../clients/access/credentials.ts';
 import {
   IDENTITY_PROOF_HEADER,
   type AccessRequest,
-  type AccessPass,
+  type UserAccessCertificates,
   type AccessUsers,
 } from '../../domain/access.ts';
 import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
@@ -54,7 +54,10 @@ suite('user access to a zone', () => {
     await cloud.stop();
   });
 
-  const grant = (request: AccessRequest, people: AccessUsers | undefined = PEOPLE): Promise<AccessPass> =>
+  const grant = (
+    request: AccessRequest,
+    people: AccessUsers | undefined = PEOPLE,
+  ): Promise<UserAccessCertificates> =>
     inActivity(() => accessMutations(cloud.clients, { bucket, people })['access.grant'](request));
 
   /** Returns an STS client for an assumed-role session, like that of a user who has signed in to AWS. */

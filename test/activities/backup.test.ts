@@ -21,7 +21,12 @@ import { hashAtRevision, countKeysAtRevision, fullReadTimeoutMs } from '../../ac
 import { backupFolder, backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { failedChecksText, skippedChecksText } from '../../domain/etcd/proof.ts';
-import { changeRetention, withoutPin, withPin, withRules } from '../../domain/etcd/retention-record.ts';
+import {
+  changeRetention,
+  withoutPin,
+  withPin,
+  withRetentionRules,
+} from '../../domain/etcd/retention-record.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { handlerRunner, inActivity, uniqueOwner, type Attempt } from './run-handler.ts';
@@ -393,7 +398,7 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     assert.deepEqual(await states(), { a: 'proven', c: 'proven', ...proven });
     const pin = { actor: 'alice', reason: 'audit', at: new Date().toISOString() };
     await changeRetention(store, 'zone05', (record) =>
-      withPin(withRules(record, { last: 0, hourly: 0, daily: 0, weekly: 0 }), 'b', pin),
+      withPin(withRetentionRules(record, { last: 0, hourly: 0, daily: 0, weekly: 0 }), 'b', pin),
     );
     const retain = () =>
       inActivity(() => retentionMutations(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
-import type { ZoneAccess } from '../../activities/zone-access.ts';
+import type { ZoneConnectionSettings } from '../../activities/zone-access.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
@@ -14,7 +14,7 @@ import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 
 export interface ControlPlane {
-  readonly access: Omit<ZoneAccess, 'backups'>;
+  readonly access: Omit<ZoneConnectionSettings, 'backups'>;
   /** The same API server, as the user "unprivileged", who is in no group and has no permissions or priority. */
   readonly asUnprivileged: KubernetesAccess;
   stop(): Promise<void>;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
 import { listHostedZoneRecords } from '../../activities/cloud/aws/record-sets.ts';
-import { environmentNamesHandler, healthCheckHandler } from '../../activities/dns/record-handlers.ts';
+import { environmentDnsRecordsHandler, healthCheckHandler } from '../../activities/dns/record-handlers.ts';
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
 import { pickWeightedRecord } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -42,7 +42,7 @@ suite('weighted DNS records', () => {
   });
 
   test('replaces a simple record with two weighted records, and back', async () => {
-    const names = handlerRunner('environment-names', environmentNamesHandler(cloud.clients));
+    const names = handlerRunner('environment-names', environmentDnsRecordsHandler(cloud.clients));
     const to = (zone: string, weight?: number) => ({
       name: `*.${DOMAIN}`,
       type: 'CNAME' as const,

@@ -1,6 +1,6 @@
 /** Fixtures for machines that exist in EC2 and in their zone's manifest, but have no certificates yet. */
 import { CreateSecurityGroupCommand, CreateSubnetCommand, CreateVpcCommand } from '@aws-sdk/client-ec2';
-import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { instanceHandler } from '../../activities/machine/instance-handlers.ts';
 import { instanceProfileHandler, roleHandler } from '../../activities/iam/role-handlers.ts';
@@ -109,7 +109,7 @@ export async function recordCertificates(
 ): Promise<void> {
   const { signal } = new AbortController();
   const name = { bucket: (plan as { bucket: string }).bucket, key: manifestKey(owner.zone ?? '') };
-  const { manifest } = await mustReadManifest(clients.s3, name, signal);
+  const { manifest } = await readManifestOrThrow(clients.s3, name, signal);
   const entry = { step: owner.step, kind: 'machine-certificates', owner, plan, ref } as const;
   const noted = { ...withEntry(manifest, entry, manifest.updatedAt), operation: 'another.later' };
   await putObject(clients.s3, name, JSON.stringify(noted), undefined, { signal });
@@ -137,7 +137,7 @@ export async function recordServices(
 ): Promise<void> {
   const { signal } = new AbortController();
   const key = manifestKey(zone);
-  const { manifest } = await mustReadManifest(s3, { bucket, key }, signal);
+  const { manifest } = await readManifestOrThrow(s3, { bucket, key }, signal);
   // Drop node admissions: these fixtures have no real plans for them.
   const made = manifest.made.filter(({ kind }) => kind !== 'node-admission');
   await putObject(s3, { bucket, key }, JSON.stringify({ ...manifest, made }), undefined, { signal });

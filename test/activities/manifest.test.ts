@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
-import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone, withWorkers } from '../decisions/zones.ts';
@@ -20,6 +20,6 @@ test('reads and updates a manifest larger than one megabyte', async (t) => {
   await putObject(cloud.clients.s3, name, text, undefined, { signal });
   const change = { ...name, operation: 'ours', at: first.createdAt, steps: ['machines/worker-7/instance'] };
   await inActivity(() => manifestMutations(cloud.clients, SETTINGS)['manifest.forget'](change));
-  const { manifest } = await mustReadManifest(cloud.clients.s3, name, signal);
+  const { manifest } = await readManifestOrThrow(cloud.clients.s3, name, signal);
   assert.equal(first.made.length - manifest.made.length, 1);
 });

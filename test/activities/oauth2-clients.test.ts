@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { secretsForMachine } from '../../activities/pki/placed-services.ts';
 import {
@@ -81,7 +81,11 @@ suite('OAuth 2.0 clients of services', () => {
     };
     const sealed = new SealedSecrets(root.files, store);
     await sealed.ask('web');
-    const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(ZONE) }, signal);
+    const { manifest } = await readManifestOrThrow(
+      cloud.clients.s3,
+      { bucket, key: manifestKey(ZONE) },
+      signal,
+    );
     const { services } = JSON.parse((await store.get(`zones/${ZONE}/services.json`)) ?? '');
     const signIn = { issuer: provider.issuer, clientId: ZONE, emailDomains: ['*' as const] };
     const placed = [{ service: 'web', recorded: services.web }];

@@ -14,7 +14,7 @@ import {
 import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { environmentDnsQueries } from '../../activities/dns/dns-queries.ts';
-import { environmentNamesHandler } from '../../activities/dns/record-handlers.ts';
+import { environmentDnsRecordsHandler } from '../../activities/dns/record-handlers.ts';
 import type { Dns } from '../../domain/network/dns.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -45,7 +45,7 @@ suite('promotion', () => {
   });
   after(() => cloud.stop());
 
-  const names = () => handlerRunner('environment-names', environmentNamesHandler(cloud.clients));
+  const names = () => handlerRunner('environment-names', environmentDnsRecordsHandler(cloud.clients));
   const change = (Action: 'UPSERT' | 'DELETE', record: DnsRecord) =>
     changeDnsRecords(
       cloud.clients.route53,

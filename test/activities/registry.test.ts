@@ -11,7 +11,7 @@ import {
 } from '../../activities/index.ts';
 import { createZoneActivities, createZoneHandlers } from '../../activities/zone.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
-import { kinds, PKI_KINDS, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { kinds, PKI_KINDS, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 
 const clients = createAwsClients({ region: 'eu-west-1', requestTimeoutMs: 1_000 });
 const settings = {
@@ -40,7 +40,7 @@ suite('the activity registry', () => {
     const queueOf = (kind: Kind) =>
       (PKI_KINDS as readonly Kind[]).includes(kind)
         ? 'pki'
-        : (IN_ZONE_KINDS as readonly Kind[]).includes(kind)
+        : (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind)
           ? 'zone'
           : 'aws';
     for (const kind of kinds) {

@@ -11,7 +11,7 @@ import { storedResourceMutations } from '../../activities/zone/initial-resource-
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
@@ -94,7 +94,11 @@ const newReader = () =>
   new GateSecrets(async () => ({ keys: borderKeys(), get: read, put }), RESOURCE_SECRETS_ID);
 
 async function changeManifest(changes: Partial<ZoneManifest>): Promise<ZoneManifest> {
-  const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(zone) }, signal);
+  const { manifest } = await readManifestOrThrow(
+    cloud.clients.s3,
+    { bucket, key: manifestKey(zone) },
+    signal,
+  );
   await put(manifestKey(zone), JSON.stringify({ ...manifest, ...changes }));
   return { ...manifest, ...changes };
 }

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { DecryptCommand } from '@aws-sdk/client-kms';
 import { GetObjectCommand, ListObjectVersionsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
-import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
@@ -26,7 +26,7 @@ import { awsConnectionOf } from '../../connections/roles.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
 import { SIGN_IN_SECRET_ID } from '../../domain/machines/sign-in.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
-import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import { credentialAndSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import {
   secretKey,
   secretEncryptionContext,
@@ -142,7 +142,11 @@ suite('service secrets', () => {
 
   /** Records the worker node as admitted, so that plans can place services on it. */
   async function admit(): Promise<void> {
-    const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(ZONE) }, signal);
+    const { manifest } = await readManifestOrThrow(
+      cloud.clients.s3,
+      { bucket, key: manifestKey(ZONE) },
+      signal,
+    );
     const labels = { 'topology.kubernetes.io/zone': cloud.zoneA };
     const admission = {
       step: 'machines/worker-0/admission',
@@ -246,7 +250,7 @@ suite('service secrets', () => {
     const user = process.getuid?.() || 65_534;
     const runs = ['web', 'db'].map((service) => {
       const containers = [{ name: 'app', image: 'app:1', user, volumes: {} }];
-      const { metadata, volumes } = nodeMounts(service, { containers, secrets: [given] });
+      const { metadata, volumes } = credentialAndSecretMounts(service, { containers, secrets: [given] });
       const about = { namespace: 'default', name: service, uid: service, resourceVersion: '1', ...metadata };
       const seen = root.files.at(`${volumes[0]?.hostPath.path}/db-password`);
       return { seen, pod: podSchema.parse({ metadata: about, spec: { containers: [{}] } }) };
@@ -276,7 +280,7 @@ suite('service secrets', () => {
     const { plan } = border ?? assert.fail();
     await recordServices(cloud, bucket, 'zone07', {});
     const name = { bucket, key: manifestKey('zone07') };
-    const { manifest } = await mustReadManifest(cloud.clients.s3, name, signal);
+    const { manifest } = await readManifestOrThrow(cloud.clients.s3, name, signal);
     const root = makeRoot(machineConfig('border'));
     t.after(() => root.remove());
     const sealed = new SealedSecrets(root.files, storeOf(plan));

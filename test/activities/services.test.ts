@@ -4,7 +4,7 @@ import { serviceMutations } from '../../activities/service/service-mutations.ts'
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { openEtcd } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { syncWorkerPortAddresses } from '../../activities/cloud/kubernetes/worker-ports.ts';
+import { syncHostPortIngressIps } from '../../activities/cloud/kubernetes/worker-ports.ts';
 import { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
 import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import {
@@ -460,7 +460,7 @@ suite('services on a real API server and etcd', () => {
     await definitions.create(first);
     assert.deepEqual(await ports(), [[8125, ['172.31.0.1']]]);
     await addWorker('late', '172.31.0.2');
-    await syncWorkerPortAddresses(api());
+    await syncHostPortIngressIps(api());
     assert.deepEqual(await ports(), [[8125, ['172.31.0.1', '172.31.0.2']]]);
     const plan = { service: 'stats', definition: at(8126), before: at(8125) };
     const change = { owner: uniqueOwner('services/stats/definition'), plan };

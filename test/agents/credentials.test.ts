@@ -19,7 +19,7 @@ import {
   certificateProfilesOfService,
   type Credential,
 } from '../../domain/services/spec/credentials.ts';
-import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import { credentialAndSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import {
   DOMAIN,
@@ -72,7 +72,7 @@ const credentialsOf = (more: object = {}): readonly Credential[] =>
 /** Returns a pod as the API server stores it, and the folder that its container mounts the credentials from. */
 function podOf(service: string, wanted: readonly Credential[]): { readonly pod: Pod; readonly seen: string } {
   const containers = [{ name: 'app', image: 'app:1', user: USER, volumes: {} }];
-  const { metadata, volumes } = nodeMounts(service, { credentials: wanted, containers });
+  const { metadata, volumes } = credentialAndSecretMounts(service, { credentials: wanted, containers });
   const pod = podSchema.parse({
     metadata: { namespace: 'default', name: `${service}-g1-1`, uid: 'u', resourceVersion: '1', ...metadata },
     spec: { containers: [{}] },

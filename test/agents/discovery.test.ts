@@ -14,7 +14,7 @@ import { discoveryQueries } from '../../activities/service/discovery-queries.ts'
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
   ROUTING_CHANGED_KEY,
-  agentKey,
+  agentLivenessKey,
   definitionKey,
   staleRoutesKey,
   ROUTING_PROBLEMS_KEY,
@@ -48,7 +48,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     for (const each of [members.border, members.a, members.b]) await members.runner.create(each);
     nodes.a = await discovery.worker('a');
     nodes.b = await discovery.worker('b');
-    for (const name of ['a', 'b'] as const) await nodes[name].put(agentKey(nodeOf(name))).value('{}');
+    for (const name of ['a', 'b'] as const) await nodes[name].put(agentLivenessKey(nodeOf(name))).value('{}');
     border = await TestBorder.start(discovery);
   });
   after(async () => {
@@ -287,7 +287,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       await Promise.all(Array.from({ length: 8 }, async () => (await httpGet('web.x')).lines[0])),
     );
     assert.deepEqual(answers, new Set(['one', 'two']));
-    for (const name of ['a', 'b'] as const) await nodes[name].put(agentKey(nodeOf(name))).value('{}');
+    for (const name of ['a', 'b'] as const) await nodes[name].put(agentLivenessKey(nodeOf(name))).value('{}');
     await register('b', 'web', 2, two.address);
     await routed('web', [2]);
     assert.equal(await root.get(staleRoutesKey('web')).string(), null);

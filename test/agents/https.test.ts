@@ -18,7 +18,7 @@ import { orderCertificate } from '../../agents/https/lego.ts';
 import { runPublicCertificates, type CertificateAgentOptions } from '../../agents/https/run.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import {
-  agentKey,
+  agentLivenessKey,
   definitionKey,
   DEFINITIONS_PREFIX,
   CERTIFICATE_STATUS_PREFIX,
@@ -28,7 +28,7 @@ import {
   routerKey,
 } from '../../domain/discovery/keys.ts';
 import type { RoutingDefinition, PublicCertificate } from '../../domain/discovery/values.ts';
-import { CERTIFICATE_LATE_METRIC, renewalLateAt } from '../../domain/machines/monitoring.ts';
+import { RENEWAL_OVERDUE_METRIC, renewalOverdueAt } from '../../domain/machines/monitoring.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
@@ -94,7 +94,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     for (const each of [a, border, { owner: uniqueOwner('border-1'), plan: other }])
       await runner.create(each);
     node = await discovery.worker('a');
-    await node.put(agentKey(nodeOf('a'))).value('{}');
+    await node.put(agentLivenessKey(nodeOf('a'))).value('{}');
     const httpPort = await findFreeLocalPort();
     port = await findFreeLocalPort();
     authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
@@ -223,9 +223,9 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     const { certificates = {} } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual(Object.keys(certificates).toSorted(), [`border.${DOMAIN}`, LOST, SHOP, WEB].toSorted());
     const { renewAt = '', notAfter = '' } = certificates[WEB] ?? {};
-    const late = renewalLateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
+    const late = renewalOverdueAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
     const readLateMetric = async () =>
-      (await Scrape.of(borders[0]!.metrics)).value(CERTIFICATE_LATE_METRIC, { certificate: WEB });
+      (await Scrape.of(borders[0]!.metrics)).value(RENEWAL_OVERDUE_METRIC, { certificate: WEB });
     await eventually(
       async () => (await readLateMetric()) === late,
       'the border’s metric reports when the renewal becomes overdue',

@@ -6,16 +6,16 @@ import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { after, before, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { joinZone } from '../../agents/join/join.ts';
-import type { JoinMachine } from '../../agents/join/machine.ts';
+import type { JoinDependencies } from '../../agents/join/machine.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import { renewalTimeOf } from '../../agents/host/key-pairs.ts';
 import { readNodeFacts } from '../../agents/host/metadata.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
 import { machineKeys, phaseReportSchema } from '../../domain/machine-config.ts';
-import { RELEASE } from '../../domain/release.ts';
-import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { CERTIFICATE_LATE_METRIC, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
+import { RENEWAL_OVERDUE_METRIC, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import {
   BUCKET,
   openMetadata,
@@ -79,7 +79,7 @@ const systemd: Systemd = {
 };
 let nextJoinMs: number;
 
-const machine = (): JoinMachine => ({
+const machine = (): JoinDependencies => ({
   files: root.files,
   systemd,
   report: new JoinReport('boot-1'),
@@ -128,9 +128,9 @@ test('a border joins, and a second boot reuses its keys and certificates', async
   const { phase, history, software } = await report();
   assert.equal(phase, 'ready');
   assert.deepEqual(software, {
-    release: RELEASE,
+    release: ZONEWRIGHT_VERSION,
     agents: ['join', 'api-proxy', 'ssh', 'border', 'haproxy', 'names', 'zone-worker'],
-    activities: borderActivities(RELEASE),
+    activities: activitiesServedByBorder(ZONEWRIGHT_VERSION),
   });
   assert.deepEqual(
     history.map((entry) => entry.phase),
@@ -168,7 +168,7 @@ test('a border joins, and a second boot reuses its keys and certificates', async
 
   const left = new Scrape(readFileSync(at(`${TEXTFILE_METRICS_DIR}/join.prom`), 'utf8'));
   // Renewal is due after two thirds of the year, and overdue halfway between then and expiry.
-  const late = left.value(CERTIFICATE_LATE_METRIC, { certificate: 'operator' }) ?? 0;
+  const late = left.value(RENEWAL_OVERDUE_METRIC, { certificate: 'operator' }) ?? 0;
   assert.ok(Math.abs(late * 1_000 - Date.now() - (YEAR_MS * 5) / 6) < 600_000);
 
   const key = readFileSync(at('/etc/zonewright/pki/operator.key'), 'utf8');

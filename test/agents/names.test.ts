@@ -10,8 +10,8 @@ import { after, before, suite, test } from 'node:test';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { corefile } from '../../agents/configs/coredns.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
-import { runProjector } from '../../agents/discovery/projector.ts';
-import { agentKey, definitionKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
+import { runRoutingTableController } from '../../agents/discovery/projector.ts';
+import { agentLivenessKey, definitionKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
 import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
@@ -44,9 +44,9 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     const { runner, border, a, b } = await discovery.members();
     for (const each of [border, a, b]) await runner.create(each);
     node = await discovery.worker('a');
-    await node.put(agentKey(nodeOf('a'))).value('{}');
+    await node.put(agentLivenessKey(nodeOf('a'))).value('{}');
     const access = await discovery.access('border', BORDER, 'discovery-projector');
-    projecting = runProjector({ access, signal: stopping.signal });
+    projecting = runRoutingTableController({ access, signal: stopping.signal });
     const [port, upstreamPort] = [await findFreeLocalPort(), await findFreeLocalPort()];
     await serve(
       'world',

@@ -7,7 +7,7 @@ import { outdatedRouters, readServiceRouting, undrainedRouters } from '../../act
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
-  agentKey,
+  agentLivenessKey,
   definitionKey,
   nodeRouterKey,
   instanceRegistrationKey,
@@ -36,7 +36,7 @@ suite('node router', { timeout: 120_000 }, () => {
     await runner.create(first);
     await runner.create({ ...a, plan: { ...a.plan, router: true, withheld: 'router' } });
     worker = await discovery.worker('a');
-    await worker.put(agentKey(node)).value('{}');
+    await worker.put(agentLivenessKey(node)).value('{}');
     border = await TestBorder.start(discovery);
     router = await TestBorder.start(discovery, { worker: 'a' });
     await root.put(definitionKey('web')).value('{"scheme":"http","port":80}');

@@ -1,7 +1,7 @@
 /** Tests the border's relay for hosts that are not EC2 instances, with a real zone store. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { hostHandler } from '../../activities/machine/host-handler.ts';
+import { externalHostHandler } from '../../activities/machine/host-handler.ts';
 import { RELAYED_STORE_KEYS } from '../../agents/host/relayed-store.ts';
 import { openMachineStore, type MachineStore } from '../../agents/host/store.ts';
 import { handleRelayRequest, type RelayRequest } from '../../agents/relay/relay.ts';
@@ -31,7 +31,7 @@ suite('a host that joins through the relay', () => {
 
   async function inviteHost(forMs = 600_000) {
     const id = `i-ffff${String(++count).padStart(12, '0')}`;
-    const hosts = handlerRunner('host', hostHandler(cloud.clients, PLACE));
+    const hosts = handlerRunner('host', externalHostHandler(cloud.clients, PLACE));
     const plan = {
       id,
       zone: PLACE.zone,

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, beforeEach, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withRestoredEtcd, withScratchFolder } from '../../activities/etcd/scratch.ts';
-import type { JoinMachine } from '../../agents/join/machine.ts';
+import type { JoinDependencies } from '../../agents/join/machine.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import { mountDisks } from '../../agents/join/disks.ts';
 import { restoreEtcd } from '../../agents/join/restore.ts';
@@ -53,7 +53,7 @@ suite('restore at boot', () => {
   const expectedSnapshot = () => ({
     sha256: createHash('sha256').update(snapshot).digest('hex'),
   });
-  const machine = async (): Promise<JoinMachine> => ({
+  const machine = async (): Promise<JoinDependencies> => ({
     files: root.files,
     systemd: { enable: never, joinAgain: never, start: never, restart: never, states: never },
     report: new JoinReport('boot-1'),

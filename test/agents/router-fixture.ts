@@ -11,7 +11,7 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
-import { runProjector } from '../../agents/discovery/projector.ts';
+import { runRoutingTableController } from '../../agents/discovery/projector.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import type { HttpsOptions } from '../../agents/router/https.ts';
 import { RouterMetrics } from '../../agents/router/metrics.ts';
@@ -89,7 +89,7 @@ export class TestBorder {
       httpPort: this.httpPort,
     };
     this.#running = Promise.all([
-      runProjector({ signal: stopping.signal, access: projector! }),
+      runRoutingTableController({ signal: stopping.signal, access: projector! }),
       runRouter({
         signal: stopping.signal,
         open: () => connectToDiscoveryEtcd(router!, routerKey(instanceId)),

@@ -7,7 +7,7 @@ import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR } from '../../domain/durations.ts';
-import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import { credentialAndSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import { NODE_SECRETS_DIR, secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
@@ -33,7 +33,7 @@ const createAgent = () =>
 function addPod(version: string, service = 'web', mode = '0400'): string {
   const containers = [{ name: 'app', image: 'app:1', user: USER, volumes: {} }];
   const shape = { containers, secrets: [{ name: 'token', version, mode }] };
-  const { metadata, volumes } = nodeMounts(service, shape);
+  const { metadata, volumes } = credentialAndSecretMounts(service, shape);
   const about = {
     namespace: 'default',
     name: `${service}-g1-${pods.length}`,

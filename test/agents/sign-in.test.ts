@@ -16,7 +16,7 @@ import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { newAccountKey } from '../../agents/https/lego.ts';
 import { SignInSecrets } from '../../agents/https/sign-in.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
-import { definitionKey, instanceRegistrationKey, agentKey } from '../../domain/discovery/keys.ts';
+import { definitionKey, instanceRegistrationKey, agentLivenessKey } from '../../domain/discovery/keys.ts';
 import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { SIGN_IN_SECRET_ID, SIGN_IN_FILES } from '../../domain/machines/sign-in.ts';
@@ -79,7 +79,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
     const { runner, a, border: own } = await discovery.members();
     for (const one of [a, own]) await runner.create(one);
     node = await discovery.worker('a');
-    await node.put(agentKey(nodeOf('a'))).value('{}');
+    await node.put(agentLivenessKey(nodeOf('a'))).value('{}');
     const service = await startEcho();
     echo = service;
     for (const [name, more] of [

@@ -11,7 +11,7 @@ import { Worker } from '@temporalio/worker';
 import { stringify } from 'yaml';
 import {
   planMutations,
-  createPlanChecks,
+  createCompatibilityChecks,
   createPlannerDependencies,
 } from '../../activities/operation/plan-mutations.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
@@ -23,7 +23,7 @@ import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { borderActivities } from '../../domain/zone/state/border-activities.ts';
+import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { inActivity } from '../activities/run-handler.ts';
@@ -61,7 +61,7 @@ before(async () => {
     Worker.create({
       ...common,
       taskQueue: zoneQueue('zone03'),
-      activities: Object.fromEntries(borderActivities('0.1.0').map((name) => [name, unused])),
+      activities: Object.fromEntries(activitiesServedByBorder('0.1.0').map((name) => [name, unused])),
     }),
   ]);
   running = Promise.all(workers.map((worker) => worker.run()));
@@ -127,7 +127,7 @@ test('zone show and zone health name the release and the fix', async (t) => {
   const { releases } = JSON.parse(
     (await run(t, 'zone', 'show', 'zone03', '--json')).stdout,
   ) as Documents['zone/1'];
-  assert.deepEqual(releases?.[0]?.activities, borderActivities('0.1.0'));
+  assert.deepEqual(releases?.[0]?.activities, activitiesServedByBorder('0.1.0'));
   const health = await run(t, 'zone', 'health', 'zone03');
   assert.match(health.stderr, /too old .*border-0 runs zonewright 0\.1\.0[^]*"zonewright migrate zone03"/);
   assert.equal(health.code, 1);
@@ -205,7 +205,7 @@ test('a workflow that is started directly is refused by its first activities', a
   const mutations = planMutations(
     planStore(clients.s3, BUCKET),
     createPlannerDependencies(clients, BUCKET),
-    createPlanChecks(clients, BUCKET),
+    createCompatibilityChecks(clients, BUCKET),
   );
   const input = { zone: 'zone03', backup: 'any' } as never;
   const restore = () =>
@@ -226,7 +226,7 @@ test('an image of 0.1.0 is refused for a new zone, by the client and by the plan
   const mutations = planMutations(
     planStore(clients.s3, BUCKET),
     createPlannerDependencies(clients, BUCKET),
-    createPlanChecks(clients, BUCKET),
+    createCompatibilityChecks(clients, BUCKET),
   );
   const { facts } = JSON.parse(sample('stored/store/zones/zone03/manifest.json')) as { facts: object };
   const input = { zone: 'zone04', spec: { ...spec, zone: 4 }, facts: { ...facts, imageId } } as never;

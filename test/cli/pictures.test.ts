@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import type { ZoneOverview } from '../../clients/overview/zone.ts';
 import { drawPlan } from '../../clients/pictures/plan.ts';
 import { textWidth } from '../../clients/pictures/svg.ts';
-import { drawTimeline, type ShownOperation } from '../../clients/pictures/timeline.ts';
+import { drawTimeline, type OperationDocument } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
 import { machineChanges } from '../../clients/requests/update-plan.ts';
 import { examples } from '../../docs/pictures/examples.ts';
@@ -152,7 +152,7 @@ test('the diagram of a large zone is readable', () => {
 const START = Date.parse('2026-11-22T17:37:25Z');
 const at = (seconds: number): string => new Date(START + seconds * 1_000).toISOString();
 
-function shown(seconds: number): ShownOperation {
+function shown(seconds: number): OperationDocument {
   const step = (state: StepView['state'], from: number, to?: number): StepView => ({
     step: `${state}-${from}`,
     summary: `${'creating something '.repeat(8)}<${state}>`,

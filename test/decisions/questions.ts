@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Question } from '../../domain/explain.ts';
+import type { OperationQuestion } from '../../domain/explain.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 
 interface Offer {
@@ -37,7 +37,7 @@ function offerOfFailure(choices: readonly string[], onFailure: 'roll-back' | 'ke
 
 /** Asserts that a question has the expected choices, default and deadline. */
 export function assertKnownQuestion(
-  { id, choices, askedAt, deadline, ...question }: Question,
+  { id, choices, askedAt, deadline, ...question }: OperationQuestion,
   type: OperationType,
   waitsMs: number,
 ): void {

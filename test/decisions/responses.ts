@@ -2,7 +2,7 @@ import { pageKey } from '../../domain/store/operation-text.ts';
 import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
 import { initialLockState } from '../../domain/lock/leases.ts';
 import { TAG_LISTABLE_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
-import { mustBeWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
+import { assertZoneWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
 import { planResponses } from './plan-responses.ts';
@@ -112,7 +112,7 @@ export const defaultResponses: Responses = {
   },
   'page.read': (page, world) => world.pages[pageKey(page)] ?? '',
   'zone.lost': ({ zone, environment }, world) => {
-    mustBeWipeable(zone, world.manifest, undefined);
+    assertZoneWipeable(zone, world.manifest, undefined);
     return planWipe(zone, world.left({ zone, environment }));
   },
   'zone.found': ({ zone, environment, remove }, world) => {

@@ -6,7 +6,7 @@ import {
 } from '@temporalio/client';
 import protos from '@temporalio/proto';
 import assert from 'node:assert/strict';
-import type { Explanation, Question } from '../../domain/explain.ts';
+import type { Explanation, OperationQuestion } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
 import { Cloud, type Script } from './cloud.ts';
@@ -107,7 +107,7 @@ export class Run {
   }
 
   /** Every question that the operation asked. */
-  async asked(): Promise<Question[]> {
+  async asked(): Promise<OperationQuestion[]> {
     const questions = (await this.explained()).flatMap(({ question }) => question ?? []);
     return [...new Map(questions.map((question) => [question.id, question])).values()];
   }

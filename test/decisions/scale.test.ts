@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { OperationType } from '../../domain/operations.ts';
-import { workerNames } from '../../domain/zone/layout/pools.ts';
+import { workerNodeNames } from '../../domain/zone/layout/pools.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
 import { fails, type Script } from './cloud.ts';
@@ -41,7 +41,7 @@ suite(`a zone of ${WORKERS} workers`, () => {
 
   function assertWorkerCount(workers: number): void {
     const manifest = manifestOf(world);
-    assert.deepEqual([manifest.state, workerNames(manifest).length], ['active', workers]);
+    assert.deepEqual([manifest.state, workerNodeNames(manifest).length], ['active', workers]);
     assert.deepEqual(
       manifest.made.map(({ step }) => step).toSorted(),
       world.things.map(({ owner }) => owner.step).toSorted(),

@@ -4,7 +4,7 @@ import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { resources, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
@@ -29,7 +29,8 @@ interface OperationRecord {
 /** Steps of the instances and volumes that hold etcd's data. */
 const DIRECTOR = /^machines\/director-\d+\/(instance|etcd-volume)$/;
 /** True for in-cluster kinds, which only the zone's own Temporal worker can create and delete. */
-export const isInCluster = (kind: Kind): boolean => (IN_ZONE_KINDS as readonly Kind[]).includes(kind);
+export const isInCluster = (kind: Kind): boolean =>
+  (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind);
 
 /** Kinds that disappear together with their node or instance. */
 const DELETED_WITH: Partial<Record<Kind, readonly Kind[]>> = {

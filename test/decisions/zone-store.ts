@@ -1,5 +1,9 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { zoneStateOf, movedServices, recordedServiceSpecs } from '../../domain/services/plan/zone-state.ts';
+import {
+  zoneStateOf,
+  servicesWithReplacedNodes,
+  recordedServiceSpecs,
+} from '../../domain/services/plan/zone-state.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { destroyHash, nextToDelete } from '../../domain/zone/operations/destroy.ts';
@@ -19,7 +23,7 @@ import {
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
-import { workerInstances } from '../../domain/zone/layout/pools.ts';
+import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
   if (manifest) return manifest;
@@ -81,7 +85,7 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
       return state === undefined ? less : withState(less, state, at);
     }),
   'manifest.about': (_name, world) => zoneOverview(manifestOf(world)),
-  'manifest.workers': (_name, world) => workerInstances(manifestOf(world)),
+  'manifest.workers': (_name, world) => workerNodeInstanceIds(manifestOf(world)),
   'manifest.parts': (wanted, world) => selectEntries(manifestOf(world), wanted),
   'manifest.summary': (_name, world) => {
     const manifest = manifestOf(world);
@@ -119,7 +123,7 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   },
   'services.moved': (_name, world) => {
     const ground = { ...zoneStateOf(manifestOf(world), undefined), recorded: world.services };
-    world.services = { ...world.services, ...movedServices(ground) };
+    world.services = { ...world.services, ...servicesWithReplacedNodes(ground) };
   },
   'services.note': ({ services }, world) => {
     const all: Record<string, RecordedService | null> = { ...world.services, ...services };

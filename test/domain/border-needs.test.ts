@@ -5,12 +5,16 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { zoneQueue } from '../../domain/queues.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { readStored } from '../../domain/store/formats.ts';
-import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { BORDER_NEEDS, mustHaveCapableBorders } from '../../domain/zone/state/border-needs.ts';
+import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
+import { BORDER_REQUIREMENTS, assertBordersCanRunOperation } from '../../domain/zone/state/border-needs.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { findMachineReleases, type ReleaseSources, type Tags } from '../../domain/zone/state/releases.ts';
+import {
+  findMachineReleases,
+  type MachineReleaseLookups,
+  type Tags,
+} from '../../domain/zone/state/releases.ts';
 import { isDeclared } from '../decisions/declared.ts';
 import { borderActivityLines } from '../releases/surface.ts';
 
@@ -24,7 +28,7 @@ const manifestOf = (release: string): ZoneManifest =>
 const tagsOf = (release: string): Tags => JSON.parse(sample(release, 'stored/image-tags.json')) as Tags;
 
 /** Returns these tags for every image, and this report for every machine. */
-const sources = (tags?: Tags, report?: string): ReleaseSources => ({
+const sources = (tags?: Tags, report?: string): MachineReleaseLookups => ({
   imageTags: async (ids) => new Map(tags === undefined ? [] : ids.map((id) => [id, tags])),
   text: async () => report,
 });
@@ -32,14 +36,21 @@ const sources = (tags?: Tags, report?: string): ReleaseSources => ({
 test('the table has the activities that the borders of each release really serve', async () => {
   for (const path of globSync('*/border-activities.txt', { cwd: join(ROOT, 'test/fixtures/releases') })) {
     const [release = '', file = ''] = path.split('/');
-    assert.deepEqual(borderActivities(release), sample(release, file).trim().split('\n').toSorted(), release);
+    assert.deepEqual(
+      activitiesServedByBorder(release),
+      sample(release, file).trim().split('\n').toSorted(),
+      release,
+    );
   }
-  assert.deepEqual(borderActivities(RELEASE), (await borderActivityLines(ROOT)).toSorted());
+  assert.deepEqual(
+    activitiesServedByBorder(ZONEWRIGHT_VERSION),
+    (await borderActivityLines(ROOT)).toSorted(),
+  );
 });
 
 test('no operation needs more than a border of 0.2.0 serves', () => {
-  const needed = Object.values(BORDER_NEEDS).flatMap(({ activities = [] }) => activities);
-  const served = borderActivities('0.2.0');
+  const needed = Object.values(BORDER_REQUIREMENTS).flatMap(({ activities = [] }) => activities);
+  const served = activitiesServedByBorder('0.2.0');
   assert.deepEqual(
     needed.filter((name) => !served.includes(name)),
     [],
@@ -90,7 +101,7 @@ for (const release of ['0.1.0', '0.2.0']) {
       );
       assert.deepEqual(
         found.map(({ activities }) => activities),
-        [borderActivities(release), null, null, null],
+        [activitiesServedByBorder(release), null, null, null],
       );
     }
   });
@@ -113,7 +124,7 @@ async function allowedOn(release: string, machine: string, tags = tagsOf(release
   const manifest = manifestOf(release);
   const borders = () => findMachineReleases(manifest, sources(tags), 'border');
   const outcomes = await Promise.allSettled(
-    TYPES.map((type) => mustHaveCapableBorders(manifest, { type, machine }, borders)),
+    TYPES.map((type) => assertBordersCanRunOperation(manifest, { type, machine }, borders)),
   );
   return TYPES.filter((_, at) => outcomes[at]?.status === 'fulfilled');
 }
@@ -147,15 +158,15 @@ test("a border's release comes from its own image, not from the zone's", async (
   );
   const images = new Map([
     [manifest.imageId, tagsOf('0.1.0')],
-    ['ami-new', { 'zonewright:release': RELEASE }],
+    ['ami-new', { 'zonewright:release': ZONEWRIGHT_VERSION }],
   ]);
   const mixed = { ...sources(), imageTags: async () => images };
   const found = await findMachineReleases({ made }, mixed);
   assert.deepEqual(
     found.map(({ release }) => release),
-    [RELEASE, '0.1.0', '0.1.0', '0.1.0'],
+    [ZONEWRIGHT_VERSION, '0.1.0', '0.1.0', '0.1.0'],
   );
-  await mustHaveCapableBorders({ ...manifest, made }, { type: 'EtcdRestore' }, () =>
+  await assertBordersCanRunOperation({ ...manifest, made }, { type: 'EtcdRestore' }, () =>
     findMachineReleases({ made }, mixed, 'border'),
   );
 });

@@ -6,9 +6,9 @@ import {
   parseNodeKey,
   instanceRegistrationKey,
 } from '../../domain/discovery/keys.ts';
-import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
+import { readServices, serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
 import { projectRegistrations } from '../../domain/discovery/projection.ts';
-import { nextRoutingTable, SILENT_NODE_GRACE_MS } from '../../domain/discovery/routing-table.ts';
+import { nextRoutingTable, EXPIRED_NODE_LEASE_GRACE_MS } from '../../domain/discovery/routing-table.ts';
 import type {
   EtcdEntry,
   DiscoveryMember,
@@ -247,7 +247,7 @@ suite('key layout', () => {
     hosts: { 10: '10.64.0.5:80', 9: '10.64.0.6:80' },
   };
   test('a service is written to the documented keys and read back', () => {
-    const keys = serviceKeys('db', view);
+    const keys = serviceRouteEtcdEntries('db', view);
     assert.deepEqual(
       [...keys],
       [
@@ -317,14 +317,14 @@ suite('the next routing table', () => {
       live: ['b'],
       silent: { a: ago(1000) },
       hosts: { 1: A, 2: B },
-      lookAt: NOW + SILENT_NODE_GRACE_MS - 1000,
+      lookAt: NOW + EXPIRED_NODE_LEASE_GRACE_MS - 1000,
     },
     {
       what: 'drops the instances of an unresponsive node after the grace period',
       current: { 1: A, 2: B },
       wanted: { 2: B },
       live: ['b'],
-      silent: { a: ago(SILENT_NODE_GRACE_MS) },
+      silent: { a: ago(EXPIRED_NODE_LEASE_GRACE_MS) },
       hosts: { 2: B },
     },
     {
@@ -332,7 +332,7 @@ suite('the next routing table', () => {
       current: { 1: A, 2: B },
       wanted: {},
       live: [],
-      silent: { a: ago(SILENT_NODE_GRACE_MS * 9), b: ago(SILENT_NODE_GRACE_MS * 9) },
+      silent: { a: ago(EXPIRED_NODE_LEASE_GRACE_MS * 9), b: ago(EXPIRED_NODE_LEASE_GRACE_MS * 9) },
       hosts: { 1: A, 2: B },
       frozen: true,
     },

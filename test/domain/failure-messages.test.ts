@@ -8,7 +8,7 @@ import {
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { programExitText } from '../../domain/failures/exit-reason.ts';
-import { reasonOf, withRemark, truncateMiddle } from '../../domain/failures/failure.ts';
+import { reasonOf, appendToFirstLine, truncateMiddle } from '../../domain/failures/failure.ts';
 import {
   whyPodIsNotReady,
   type ContainerStatusView,
@@ -286,7 +286,10 @@ test('a long message is truncated in the middle, which keeps the cause at its en
   assert.match(text, /^Cannot start web: x+ … x+: not found$/);
 });
 
-test('withRemark() appends to the first line, before any log output', () => {
-  assert.equal(withRemark('it failed', 'nothing was made'), 'it failed (nothing was made)');
-  assert.equal(withRemark('it failed\na log', 'nothing was made'), 'it failed (nothing was made)\na log');
+test('appendToFirstLine() appends to the first line, before any log output', () => {
+  assert.equal(appendToFirstLine('it failed', 'nothing was made'), 'it failed (nothing was made)');
+  assert.equal(
+    appendToFirstLine('it failed\na log', 'nothing was made'),
+    'it failed (nothing was made)\na log',
+  );
 });

@@ -1,7 +1,7 @@
 /** HTTPS for public names: what `https` in a zone file changes, and which certificates are ordered and when. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { publicHosts, nextOrderAttemptAt } from '../../domain/discovery/https.ts';
+import { publicHostNames, nextOrderAttemptAt } from '../../domain/discovery/https.ts';
 import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -9,7 +9,7 @@ import { parse } from '../../domain/input/parse.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { definitionForDomain } from '../../domain/services/plan/roll.ts';
+import { qualifiedRoutingDefinition } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { activeZone, planOf, zoneSpec } from './zone-fixtures.ts';
@@ -72,7 +72,7 @@ test('an endpoint without a scheme is https in a zone with https, and is otherwi
   const definedIn = (spec: Parameters<typeof activeZone>[0]) => {
     const zoneState = zoneStateOf({ ...activeZone(spec), made: [] }, undefined);
     const { web } = resolveEndpoints(zoneState, read(known));
-    const definition = definitionForDomain('web', web!, zoneState.publicDomain ?? zoneState.domain);
+    const definition = qualifiedRoutingDefinition('web', web!, zoneState.publicDomain ?? zoneState.domain);
     return [definition.scheme, definition.publicNames, serviceUrls('web', definition, zoneState)];
   };
   assert.deepEqual(definedIn({}), ['tcp', [], []]);
@@ -119,7 +119,7 @@ test('a service that requires sign-in is reachable only by its own host names, a
   const endpoint = (more: object) => ({ name: 'www', port: 8443, scheme: 'http', ...more });
   const staff = read({ public_endpoints: [endpoint({ enable_sso_proxy: true })] });
   const zoneState = zoneStateOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
-  const definition = definitionForDomain('web', resolveEndpoints(zoneState, staff)['web']!, DOMAIN);
+  const definition = qualifiedRoutingDefinition('web', resolveEndpoints(zoneState, staff)['web']!, DOMAIN);
   assert.equal(definition.signIn, true);
   assert.deepEqual(serviceUrls('web', definition, zoneState), [
     `https://web.${DOMAIN}/`,
@@ -152,16 +152,16 @@ test("certificates cover each of the services' host names and the border's", () 
     ['safe', view('https')],
     ['db', view('tcp')],
   ]);
-  assert.deepEqual(publicHosts(services, domains), [
+  assert.deepEqual(publicHostNames(services, domains), [
     `border.${DOMAIN}`,
     'web.example.com',
     'www.example.com',
     'safe.example.com',
   ]);
-  assert.deepEqual(publicHosts(new Map([['db', view('tcp')]]), domains), []);
+  assert.deepEqual(publicHostNames(new Map([['db', view('tcp')]]), domains), []);
   const byDns = { ...domains, challenge: 'dns' } as const;
-  assert.deepEqual(publicHosts(services, byDns), [`*.${DOMAIN}`, '*.example.com']);
-  assert.deepEqual(publicHosts(services, { ...byDns, publicDomain: DOMAIN }), [`*.${DOMAIN}`]);
+  assert.deepEqual(publicHostNames(services, byDns), [`*.${DOMAIN}`, '*.example.com']);
+  assert.deepEqual(publicHostNames(services, { ...byDns, publicDomain: DOMAIN }), [`*.${DOMAIN}`]);
 });
 
 test("a failed certificate order is retried with exponential backoff, and not before the CA's retry time", () => {

@@ -3,11 +3,11 @@ import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, type BakeInputs } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
-import { imageRelease } from '../../domain/zone/state/releases.ts';
+import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
 import { dependenciesOf, dependencyLayers, type PlannedStep } from '../../domain/plan.ts';
-import { storeKeyStatement } from '../../domain/store/keys.ts';
+import { storeKmsPolicyStatement } from '../../domain/store/keys.ts';
 
 const content: BakeInputs = {
   accountId: '123456789012',
@@ -72,7 +72,7 @@ test("planBake() grants the machines access only to the recipe and the bake's fo
     statements: [
       { Effect: 'Allow', Action: ['s3:GetObject'], Resource: ['arn:aws:s3:::store/recipes/x.tar.gz'] },
       { Effect: 'Allow', Action: ['s3:PutObject'], Resource: ['arn:aws:s3:::store/bakes/y/*'] },
-      storeKeyStatement({ region: content.region, bucket: 'store' }),
+      storeKmsPolicyStatement({ region: content.region, bucket: 'store' }),
     ],
   });
   const elsewhere = planBake({ ...input, content: { ...content, region: 'us-gov-west-1' } });
@@ -104,7 +104,10 @@ test('an image is tagged with the agents whose programs it contains', () => {
 test('an image is tagged with the release that packed its agents', () => {
   const recipe = { ...content.recipe, release: '0.7.1' };
   const [image] = planBake({ ...input, content: { ...content, recipe } }).image;
-  assert.equal(imageRelease((image!.plan as { lineage: Record<string, string> }).lineage), '0.7.1');
+  assert.equal(
+    zonewrightVersionOfImage((image!.plan as { lineage: Record<string, string> }).lineage),
+    '0.7.1',
+  );
 });
 
 test('an image is tagged with the Kubernetes version that its recipe tests for', async () => {

@@ -10,7 +10,7 @@ import {
   type LockRequest,
   type LockObservations,
   type LockState,
-  type Liveness,
+  type OperationLiveness,
 } from '../../domain/lock/leases.ts';
 
 const AT = '2026-01-01T12:00:00.000Z';
@@ -28,8 +28,14 @@ const request = (name: string, at = 0, more: Partial<LockRequest> = {}): LockReq
 });
 
 /** Observed states of operations. Operations that are not listed are running. */
-const observed = (lives: Readonly<Record<string, Liveness>> = {}, quiet?: string): LockObservations => ({
-  lives: { get: (operation: string) => lives[operation] ?? 'at work' } as ReadonlyMap<string, Liveness>,
+const observed = (
+  lives: Readonly<Record<string, OperationLiveness>> = {},
+  quiet?: string,
+): LockObservations => ({
+  lives: { get: (operation: string) => lives[operation] ?? 'at work' } as ReadonlyMap<
+    string,
+    OperationLiveness
+  >,
   quiet,
   at: AT,
 });

@@ -7,7 +7,7 @@ import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/serv
 import {
   servicePodSettingsOf,
   serviceVersionOf,
-  specificationNotes,
+  serviceSpecWarnings,
 } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
@@ -104,8 +104,8 @@ test('quantities that are invalid or too small for a container are refused', () 
 
 test('a plan points out memory that was probably meant as mebibytes', () => {
   assert.match(
-    specificationNotes('web', withResources({ memory: 2048 }).spec).join(),
+    serviceSpecWarnings('web', withResources({ memory: 2048 }).spec).join(),
     /"2048" is less than 1Mi/,
   );
-  assert.deepEqual(specificationNotes('web', withResources({ memory: '1Mi' }).spec), []);
+  assert.deepEqual(serviceSpecWarnings('web', withResources({ memory: '1Mi' }).spec), []);
 });

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signPublicKey, requireStrongKey } from '../../activities/pki/sign-request.ts';
-import { accessGroup } from '../../domain/access.ts';
+import { rbacGroupForAccessLevel } from '../../domain/access.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfiles } from '../../domain/pki/authorities.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
@@ -26,7 +26,7 @@ const facts = {
 const userProfile = {
   id: 'alice',
   commonName: 'alice@example.com',
-  organization: accessGroup('view'),
+  organization: rbacGroupForAccessLevel('view'),
   dnsNames: [],
   ipAddresses: [],
   usages: ['client'] as const,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'node:test';
 import {
-  eligibleWorkers,
+  workerNodesInGroup,
   placeService,
   placeOnRemainingWorkers,
   type WorkerNode,
@@ -86,7 +86,7 @@ test('services are spread over all workers', () => {
 
 test('a group selects its members; "all" or no group selects every worker node', () => {
   const workers = [worker(0), { ...worker(1), groups: ['front', 'gpu'] }, { ...worker(2), groups: ['gpu'] }];
-  const names = (group?: string) => eligibleWorkers(workers, group).map(({ instanceId }) => instanceId);
+  const names = (group?: string) => workerNodesInGroup(workers, group).map(({ instanceId }) => instanceId);
   assert.deepEqual(names('gpu'), ['i-1', 'i-2']);
   assert.deepEqual(names('front'), ['i-1']);
   assert.deepEqual([names('all'), names(), names('none')], [['i-0', 'i-1', 'i-2'], names('all'), []]);

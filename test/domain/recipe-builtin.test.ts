@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { packRecipe } from '../../clients/recipes/pack.ts';
-import type { ImageTarget } from '../../clients/recipes/sources.ts';
+import type { ImageArchAndKubernetesVersion } from '../../clients/recipes/sources.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-builtin-'));
@@ -19,7 +19,7 @@ function folderWith(files: Record<string, string>): string {
 }
 
 /** Stands in for each tool with a file that holds the requested name, architecture and version. */
-async function resolveTool(name: string, image?: ImageTarget): Promise<string> {
+async function resolveTool(name: string, image?: ImageArchAndKubernetesVersion): Promise<string> {
   return join(folderWith({ tool: `${name} ${image?.architecture} ${image?.kubernetes}` }), 'tool');
 }
 

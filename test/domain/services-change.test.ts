@@ -9,7 +9,7 @@ import {
   serviceChangeText,
   removedInstances,
   isRoll,
-  planRequiredChange,
+  planChangeOrThrow,
   planChange,
   type ChangeRequest,
 } from '../../domain/services/plan/change.ts';
@@ -62,7 +62,7 @@ suite('a running service', () => {
     ['changing drain_seconds', specOf({ drain_seconds: 7 }), 'no instance of web', 'no instance of web'],
   ] as const)
     test(`keeps its other instances when ${what}`, () => {
-      const plan = planRequiredChange(running({ spec }));
+      const plan = planChangeOrThrow(running({ spec }));
       assert.ok(!isRoll(plan));
       assert.deepEqual(
         [instancesText('web', addedInstances(plan)), instancesText('web', removedInstances(plan))],
@@ -77,7 +77,7 @@ suite('a running service', () => {
       { restart: true },
       { running: [first.next, { ...first.next, generation: 2, first: 6 }] },
     ]) {
-      const plan = planRequiredChange(running(more));
+      const plan = planChangeOrThrow(running(more));
       assert.ok(isRoll(plan));
       assert.equal(plan.next.first, more.running ? 11 : 6);
     }

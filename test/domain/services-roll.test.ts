@@ -1,4 +1,4 @@
-import { imageRules } from '../../domain/zone/spec/image-rules.ts';
+import { containerImagePolicySchema } from '../../domain/zone/spec/image-rules.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -10,7 +10,7 @@ import type { RoutingClaims } from '../../domain/discovery/claims.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { applyPlanText, planApply } from '../../domain/services/plan/apply.ts';
-import { planRequiredChange } from '../../domain/services/plan/change.ts';
+import { planChangeOrThrow } from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { disruptionBudget, statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
@@ -111,7 +111,7 @@ test('a roll is refused if its version is already running, or if it has no worke
   const { definition: definedAs, spec: specified } = first;
   const same = { ...request({ running: [first.next] }), definedAs, specified };
   assert.throws(
-    () => planRequiredChange(same),
+    () => planChangeOrThrow(same),
     (error) =>
       error instanceof ZonewrightError &&
       error.type === 'Conflict' &&
@@ -233,7 +233,7 @@ test('a zone can restrict images to certain registries and require digests', () 
     planRoll(
       request({
         spec: services({ containers: [{ name: 'web', image, port: 80 }] })['web']!,
-        images: imageRules.parse(images),
+        images: containerImagePolicySchema.parse(images),
       }),
     );
   const from = ['registry.example.com/team/'];
@@ -283,7 +283,7 @@ test('one_per_node limits the instances to the number of nodes and sets pod anti
     /num_instances: 4 — expected at most 3, the number of eligible worker nodes, because one_per_node is set/;
   assert.throws(() => planRoll(request({ spec: spec(4) })), expected);
   const running = [of(1, 1, 3, serviceVersionOf(servicePodSettingsOf(spec(3))))];
-  assert.throws(() => planRequiredChange(request({ spec: spec(4), running })), expected);
+  assert.throws(() => planChangeOrThrow(request({ spec: spec(4), running })), expected);
   assert.equal(planRoll(request({ spec: spec('all') })).next.count, 3);
   assert.equal(planRoll(request()).object.spec.template.spec.affinity.podAntiAffinity, undefined);
 });

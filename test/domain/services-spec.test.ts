@@ -8,7 +8,7 @@ import { parse } from '../../domain/input/parse.ts';
 import {
   servicePodSettingsOf,
   serviceVersionOf,
-  specificationNotes,
+  serviceSpecWarnings,
 } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { claimConflictErrors } from '../../domain/services/spec/validation.ts';
@@ -85,14 +85,14 @@ web:
 
 test('each attribute that has no effect or a surprising one gets a note', () => {
   const { myservice } = read(STATIC);
-  const notes = specificationNotes('myservice', myservice!);
+  const notes = serviceSpecWarnings('myservice', myservice!);
   assert.equal(notes.length, 2);
   assert.match(notes.join('\n'), /type of public_endpoints/);
   assert.match(
     notes.join('\n'),
     /"myservice" is https.* and is not published: the zone's file has no "https"/,
   );
-  const other = specificationNotes('myservice', read(CONTAINERS)['myservice']!).join('\n');
+  const other = serviceSpecWarnings('myservice', read(CONTAINERS)['myservice']!).join('\n');
   assert.match(other, /image "redis" has neither tag nor digest/);
   assert.doesNotMatch(other, /myapp/);
 });

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { placeholderContainer } from '../../domain/services/kubernetes/unit.ts';
+import { systemdServicePauseContainer } from '../../domain/services/kubernetes/unit.ts';
 import { someWorkers } from './workers.ts';
 
 const planOf = (more: object = {}) => {
@@ -56,7 +56,7 @@ test("a unit's port can also come from a monitoring endpoint or a health check",
 test('after SIGTERM, the placeholder keeps running until the unit closes its port', async (context) => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const [program = '', ...args] = placeholderContainer((server.address() as AddressInfo).port)
+  const [program = '', ...args] = systemdServicePauseContainer((server.address() as AddressInfo).port)
     .args as readonly string[];
   const placeholder = spawn(program, args, { detached: true, stdio: 'ignore' });
   context.after(() => {

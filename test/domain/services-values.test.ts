@@ -16,7 +16,7 @@ import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/serv
 import {
   servicePodSettingsOf,
   serviceVersionOf,
-  specificationNotes,
+  serviceSpecWarnings,
 } from '../../domain/services/kubernetes/shape.ts';
 import { someWorkers } from './workers.ts';
 
@@ -291,10 +291,10 @@ suite('plans', () => {
   });
 
   test('a reference to a variable gets a note, and a command substitution does not', () => {
-    assert.deepEqual(specificationNotes('web', stored({ args: ['--id=$(ZONEWRIGHT_INSTANCE)'] })), [
+    assert.deepEqual(serviceSpecWarnings('web', stored({ args: ['--id=$(ZONEWRIGHT_INSTANCE)'] })), [
       `web: container "app" gets $(ZONEWRIGHT_INSTANCE) as written; for the variable's value, start it with sh -c and write "$ZONEWRIGHT_INSTANCE"`,
     ]);
-    assert.deepEqual(specificationNotes('web', stored({ args: ['sh', '-c', 'echo $(hostname) $$'] })), []);
+    assert.deepEqual(serviceSpecWarnings('web', stored({ args: ['sh', '-c', 'echo $(hostname) $$'] })), []);
   });
 
   // The versions were computed by the code of 0.2.0.

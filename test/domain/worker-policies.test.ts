@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { simulatedResources } from '../../clients/doctor/permissions.ts';
+import { arnsForPolicySimulation } from '../../clients/doctor/permissions.ts';
 import { IAM_POLICY_NAMES, WORKER_ROLES, type IamPolicyName } from '../../domain/aws/worker-roles.ts';
 import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
@@ -121,7 +121,7 @@ test('doctor simulates each action on a concrete resource of its type that its s
     for (const host of WORKER_ROLES)
       for (const { Action, Resource } of workerPolicy(host, { ...place, region }).Statement)
         for (const action of Action) {
-          const arns = simulatedResources(action, Resource, { ...place, region });
+          const arns = arnsForPolicySimulation(action, Resource, { ...place, region });
           assert.notDeepEqual(arns, [], action);
           for (const arn of arns.filter((one) => one !== '*')) {
             assert.doesNotMatch(arn, /\*/);

@@ -4,7 +4,7 @@ import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
 import {
   expectedDnsAnswers,
   recordsUnchanged,
-  wildcardTargets,
+  zonesBehindWildcardRecord,
   type Route53RecordSet,
 } from '../../domain/zone/dns/environment-records.ts';
 import {
@@ -79,7 +79,7 @@ test('a share of the traffic goes to the zone through weighted records, and both
     shared.checks?.map(({ domain }) => domain),
     [`border.zone03.${ENVIRONMENT}`, `border.zone02.${ENVIRONMENT}`],
   );
-  assert.deepEqual(wildcardTargets(ENVIRONMENT, shared.records), {
+  assert.deepEqual(zonesBehindWildcardRecord(ENVIRONMENT, shared.records), {
     promoted: 'zone02',
     shares: { zone03: 10, zone02: 90 },
   });

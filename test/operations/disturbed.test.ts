@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import { isExhaustive, onlyIfSampled } from '../sampling.ts';
 import { faultsOf, FAILURE_MODES, type FailureMode } from './harness/call-faults.ts';
 import { ReferenceRun } from './harness/reference-run.ts';
@@ -91,7 +91,9 @@ suite('disturbed operations', () => {
     const { lab, reference } = chain;
     await withWorker('plain', () => resetAccount(lab));
     const creations = await Promise.all(workflowsOf(reference).map((id) => creationsOf(lab.temporal, id)));
-    const undone = creations.flat().filter(({ kind }) => !(IN_ZONE_KINDS as readonly Kind[]).includes(kind));
+    const undone = creations
+      .flat()
+      .filter(({ kind }) => !(KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind));
     const before_ = await lab.front.inventory();
     await undo(lab, undone);
     assert.deepEqual(await lab.front.inventory(), before_);

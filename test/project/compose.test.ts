@@ -16,7 +16,7 @@ import { releaseSandboxIndex } from '../../sandbox/addresses.ts';
 import { prepareSandbox } from '../../sandbox/prepare.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
-import { WORKER_HOSTS } from '../../workers/host.ts';
+import { WORKER_TASK_QUEUE_KINDS } from '../../workers/host.ts';
 import { skipWithout } from '../optional-tools.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -156,7 +156,7 @@ test('every worker role has a service whose health check covers that role', () =
     assert.equal(healthcheck?.test.at(-1), command[at + 1]);
     return [command[at + 1] ?? ''];
   });
-  assert.deepEqual(hosted.toSorted(), [...WORKER_HOSTS].toSorted());
+  assert.deepEqual(hosted.toSorted(), [...WORKER_TASK_QUEUE_KINDS].toSorted());
   for (const host of hosted) assert.ok(host in TASK_QUEUES);
 });
 

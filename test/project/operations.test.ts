@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { REFERENCE, referenceText } from '../../docs/operations/generate.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { SCENARIO_TYPES } from '../operations/harness/scenarios.ts';
 import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
 import { PRESENT, recordedHistories } from '../replay/histories.ts';
@@ -69,4 +69,4 @@ test('every schedulable operation accepts a time limit', () => {
   );
 });
 
-test('resources are tagged with the current release', () => assert.equal(RELEASE, PRESENT));
+test('resources are tagged with the current release', () => assert.equal(ZONEWRIGHT_VERSION, PRESENT));

@@ -16,7 +16,7 @@ import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import * as fields from '../../clients/terminal/deprecated-fields.ts';
 import {
   loadContext,
-  temporalForBorders,
+  borderTemporalEndpoint,
   temporalUiLink,
   type ZonewrightContext,
 } from '../../connections/contexts.ts';
@@ -31,7 +31,7 @@ import {
 import { parse } from '../../domain/input/parse.ts';
 import {
   buildChangeRequest,
-  planRequiredChange,
+  planChangeOrThrow,
   type ServiceChange,
 } from '../../domain/services/plan/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
@@ -39,7 +39,7 @@ import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
-import { withImpliedKeeper } from '../../workers/deprecated-hosts.ts';
+import { withImpliedLockManagerQueue } from '../../workers/deprecated-hosts.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runInProcess } from '../cli/in-process.ts';
@@ -164,19 +164,23 @@ suite('contexts and policies', () => {
     const stderr = captureStderr(t);
     const context = composeContext(t);
     assert.match(stderr(), /^deprecated: "temporal\.fromMachines" in context "compose"/);
-    assert.equal(temporalForBorders(context).address, 'temporal.example.com:7233');
+    assert.equal(borderTemporalEndpoint(context).address, 'temporal.example.com:7233');
     const zoneProxy = { address: 'proxy:7234', listen: '0.0.0.0:7234', certFile: 'a', keyFile: 'b' };
-    assert.equal(temporalForBorders({ ...context, zoneProxy }).address, 'proxy:7234');
+    assert.equal(borderTemporalEndpoint({ ...context, zoneProxy }).address, 'proxy:7234');
   });
 
   test('an aws worker hosts the keeper only with a context of 0.1.0', (t) => {
     const stderr = captureStderr(t);
     const old = composeContext(t);
     const current = loadContext('example');
-    assert.deepEqual(withImpliedKeeper(['aws'], old), ['aws', 'keeper']);
-    assert.deepEqual(withImpliedKeeper(['pki'], old), ['pki']);
-    assert.deepEqual(withImpliedKeeper(['aws'], current), ['aws']);
-    assert.deepEqual(withImpliedKeeper(['workflows', 'aws', 'pki'], current), ['workflows', 'aws', 'pki']);
+    assert.deepEqual(withImpliedLockManagerQueue(['aws'], old), ['aws', 'keeper']);
+    assert.deepEqual(withImpliedLockManagerQueue(['pki'], old), ['pki']);
+    assert.deepEqual(withImpliedLockManagerQueue(['aws'], current), ['aws']);
+    assert.deepEqual(withImpliedLockManagerQueue(['workflows', 'aws', 'pki'], current), [
+      'workflows',
+      'aws',
+      'pki',
+    ]);
     assert.match(stderr(), /unless a Temporal worker runs the "keeper" role/);
   });
 
@@ -273,7 +277,7 @@ function plan(service: string, described: object, { hostVolumes, known }: PlanOp
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const ground = zoneStateOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
   const desired = { service, spec, options: rollOptionsSchema.parse({}) };
-  return planRequiredChange({ ...buildChangeRequest(ground, desired, undefined), known });
+  return planChangeOrThrow({ ...buildChangeRequest(ground, desired, undefined), known });
 }
 
 suite('services.yml', () => {

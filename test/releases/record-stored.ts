@@ -16,11 +16,11 @@ import { servicesRecordMutations } from '../../activities/service/record-mutatio
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { writeLockRecord } from '../../activities/cloud/store/locks.ts';
-import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
-import { hostHandler } from '../../activities/machine/host-handler.ts';
+import { externalHostHandler } from '../../activities/machine/host-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
@@ -35,7 +35,7 @@ import { renderInitialResources, uploadInitialResources } from '../../clients/zo
 import { canonicalListing, recipeKey } from '../../domain/image/archive.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import * as values from '../../domain/discovery/values.ts';
-import { changeRetention, withPin, withRules } from '../../domain/etcd/retention-record.ts';
+import { changeRetention, withPin, withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState, initialLockState } from '../../domain/lock/leases.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
@@ -146,7 +146,7 @@ async function createZone(
   await planStore(clients.s3, opening.bucket).write(planKey(opening.operation), text, signal);
   await mutations['manifest.open']({ ...opening, spec, facts });
   for (const input of creation.inputsOf<never>('manifest.note')) await mutations['manifest.note'](input);
-  const { manifest } = await mustReadManifest(clients.s3, opening, signal);
+  const { manifest } = await readManifestOrThrow(clients.s3, opening, signal);
   return { bucket: opening.bucket, manifest };
 }
 
@@ -200,7 +200,7 @@ async function recordBackup({ cloud: { clients }, bucket, manifest, run }: Recor
   await storeMutations(clients, { bucket })['record.write'](backup.inputOf('record.write'));
   const pin = { actor: 'alice', reason: 'before the upgrade', at: manifest.updatedAt };
   await changeRetention(s3BackupStore(clients.s3, bucket, signal), manifest.zone, (record) =>
-    withPin(withRules(record, { daily: 14 }), plan.claim.backup, pin),
+    withPin(withRetentionRules(record, { daily: 14 }), plan.claim.backup, pin),
   );
 }
 
@@ -264,7 +264,7 @@ const discoveryValues = (at: string): Record<string, unknown> => ({
     privateIp: '172.16.6.202',
   }),
   [keys.borderKey('i-2')]: values.borderSchema.parse({ name: 'border-0', privateIp: '172.16.6.10' }),
-  [keys.agentKey('node')]: values.agentSchema.parse({ bootId: 'boot', at }),
+  [keys.agentLivenessKey('node')]: values.agentLivenessSchema.parse({ bootId: 'boot', at }),
   [keys.instanceRegistrationKey('node', 'web', 1)]: values.instanceRegistrationSchema.parse({
     address: '10.64.0.5:8080',
     pod: 'web-g1-1',
@@ -315,7 +315,7 @@ async function recordMachines({ cloud, bucket, manifest, write }: Recording): Pr
     expiresAt: updatedAt,
     prefix: `machines/role:${id}/`,
   };
-  await hostHandler(cloud.clients, { bucket }).create(invitation, contextOf(made[0]?.owner as Owner));
+  await externalHostHandler(cloud.clients, { bucket }).create(invitation, contextOf(made[0]?.owner as Owner));
 }
 
 async function recordImage({ cloud, run, write }: Recording, folder: string): Promise<void> {

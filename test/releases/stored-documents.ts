@@ -14,7 +14,7 @@ import {
   snapshotRecordSchema,
 } from '../../domain/etcd/backup.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
-import { hostJoinRecordSchema } from '../../domain/hosts.ts';
+import { externalHostInvitationSchema } from '../../domain/hosts.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema, machineConfigSchema } from '../../domain/machine-config.ts';
 import { storedScheduleSchema } from '../../domain/schedules.ts';
@@ -42,13 +42,13 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   'sealed key': [/\/key\.sealed$/, sealedKeySchema],
   'machine.json': [/^machine\//, machineConfigSchema],
   certificates: [/\/certificates\.json$/, machineCertificatesSchema],
-  invitation: [/\/invitation$/, hostJoinRecordSchema],
+  invitation: [/\/invitation$/, externalHostInvitationSchema],
   'bake result': [/\/result\.json$/, bakeResultSchema],
   outbox: [/\/outbox\.json$/, outboxSchema],
   definition: [/^discovery\/definitions\//, discovery.definitionSchema],
   member: [/^discovery\/members\//, discovery.memberSchema],
   border: [/^discovery\/borders\//, discovery.borderSchema],
-  agent: [/^discovery\/nodes\/.*\/agent$/, discovery.agentSchema],
+  agent: [/^discovery\/nodes\/.*\/agent$/, discovery.agentLivenessSchema],
   presence: [/^discovery\/nodes\/.*\/\d+$/, discovery.instanceRegistrationSchema],
   'router report': [/^discovery\/routers\//, discovery.routerReportSchema],
 };

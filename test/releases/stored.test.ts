@@ -15,7 +15,7 @@ import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { readWatchSettings } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
-import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
+import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/cloud/store/services.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
@@ -185,7 +185,7 @@ for (const release of releases) {
           );
           assert.equal(plan.hash, manifestIn(samples).plan);
         } else if (path.startsWith('store/services/')) {
-          const services = await mustReadServices(clients.s3, { bucket, services: digest }, signal);
+          const services = await readServicesSpecOrThrow(clients.s3, { bucket, services: digest }, signal);
           assert.deepEqual(lostIn(services, JSON.parse(text)), []);
         } else if (path.startsWith('store/resources/')) {
           const page = await new MockActivityEnvironment().run(

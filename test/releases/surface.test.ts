@@ -9,7 +9,7 @@ import { readYamlFile } from '../../clients/yaml-file.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { migrateDeprecatedInput } from '../../domain/operations/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runWithEnv } from '../cli/in-process.ts';
@@ -106,7 +106,10 @@ test('a release cannot be recorded before its histories', async (t) => {
 });
 
 test('npm run record-release refuses a version that has no histories or is already recorded', (t) => {
-  if (existsSync(join(ROOT, 'test/fixtures/histories', RELEASE)) && !releases.includes(RELEASE))
+  if (
+    existsSync(join(ROOT, 'test/fixtures/histories', ZONEWRIGHT_VERSION)) &&
+    !releases.includes(ZONEWRIGHT_VERSION)
+  )
     return t.skip('it would record this release');
   const { status, stderr } = spawnSync('npm', ['run', '--silent', 'record-release'], {
     cwd: ROOT,

@@ -11,7 +11,7 @@ import { servicesRecordMutations } from '../../activities/service/record-mutatio
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readSchedules } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
-import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
+import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/cloud/store/services.ts';
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { readStoredCa } from '../../activities/pki/authority-store.ts';
 import { findOperationRecord, readOperationRecords } from '../../clients/operations/records.ts';
@@ -22,7 +22,7 @@ import { definitionKey } from '../../domain/discovery/keys.ts';
 import { projectRegistrations } from '../../domain/discovery/projection.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
-import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
+import { changeRetention, withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { storedSecretSchema, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
@@ -164,7 +164,7 @@ test('a newer format in the metadata of an object is refused by name, by each re
   const readers: readonly (readonly [RegExp, (key: string) => Promise<unknown>])[] = [
     [/plan\.json$/, (key) => readPlan(planStore(s3, bucket), basename(dirname(key)), signal)],
     [/^operations.*1\.json$/, (key) => findOperationRecord(clients, bucket, basename(dirname(key)))],
-    [/^services\//, (key) => mustReadServices(s3, { bucket, services: digestIn(key) }, signal)],
+    [/^services\//, (key) => readServicesSpecOrThrow(s3, { bucket, services: digestIn(key) }, signal)],
     [
       /^resources\//,
       (key) =>
@@ -222,7 +222,7 @@ test('fields of a newer release survive when a document is changed', async () =>
     const mutations = manifestMutations(clients, { dns: undefined as never });
     await mutations['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
     await changeRetention(s3BackupStore(clients.s3, bucket, signal), zone, (record) =>
-      withRules(record, { last: 9 }),
+      withRetentionRules(record, { last: 9 }),
     );
     await environmentMutations(clients)['environment.note']({ bucket, operation: 'next', updatedAt: at });
     const web =

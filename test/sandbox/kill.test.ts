@@ -18,7 +18,7 @@ import { machinesFolder } from '../../sandbox/machines/disk.ts';
 import {
   killProcesses,
   nspawnProcessesBelow,
-  processesRootedBelow,
+  processesWithOverlayIn,
 } from '../../sandbox/machines/processes.ts';
 import { isAlive, findSandboxProcesses } from '../../sandbox/processes.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
@@ -99,7 +99,7 @@ async function traces(home: string, { addresses: { index } }: SandboxState, inst
     mounts: (await lines('cat', '/proc/self/mounts')).filter((line) => line.includes(home)).length,
     loops: (await lines('losetup', '--all')).filter((line) => line.includes(home)).length,
     commands: commandLines.filter((line) => line.includes(home)).length,
-    machines: processesRootedBelow(machinesFolder(home)).length,
+    machines: processesWithOverlayIn(machinesFolder(home)).length,
   };
 }
 

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { INSTALL_PY } from '../../machine/python/install.ts';
 import { SESSION_PY } from '../../machine/python/session.ts';
 import { STORE_PY } from '../../machine/python/store.ts';
-import { loopDevicesBelow } from '../../sandbox/machines/loop-devices.ts';
+import { loopDevicesInFolder } from '../../sandbox/machines/loop-devices.ts';
 import { instancesWithCgroups } from '../../sandbox/machines/cgroups.ts';
 import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
 import { machineDiskPaths, machinesFolder } from '../../sandbox/machines/disk.ts';
@@ -19,7 +19,7 @@ import { MachineError } from '../../sandbox/machines/errors.ts';
 import {
   pollUntilTrue,
   nspawnProcessesBelow,
-  processesRootedBelow,
+  processesWithOverlayIn,
 } from '../../sandbox/machines/processes.ts';
 import { listNetworkNamespaces } from '../../sandbox/network/destroy.ts';
 import { waitForConsoleText, runInMachine, openTestSandbox } from './machines-fixture.ts';
@@ -63,7 +63,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     const { home } = sandbox;
     await sandbox[Symbol.asyncDispose]();
     assert.deepEqual(
-      [nspawnProcessesBelow(machinesFolder(home)), processesRootedBelow(machinesFolder(home))],
+      [nspawnProcessesBelow(machinesFolder(home)), processesWithOverlayIn(machinesFolder(home))],
       [[], []],
     );
     assert.deepEqual(await listNetworkNamespaces(MACHINES_TEST_ADDRESSES.index), []);
@@ -222,7 +222,7 @@ install(session, archive, unpack(session, archive))`;
     ]);
     await once(peer.stdout, 'data');
     await machines.powerCut('i-b');
-    assert.deepEqual(processesRootedBelow(machineDiskPaths(home, 'i-b').folder), []);
+    assert.deepEqual(processesWithOverlayIn(machineDiskPaths(home, 'i-b').folder), []);
     await sleep(500);
     assert.equal(peer.exitCode, null, 'the connection was not closed');
     peer.kill();
@@ -232,7 +232,7 @@ install(session, archive, unpack(session, archive))`;
 
   test('a machine killed from outside is reported', async () => {
     const { machines, home, exits } = sandbox;
-    const [first] = processesRootedBelow(machineDiskPaths(home, 'i-b').folder).toSorted(
+    const [first] = processesWithOverlayIn(machineDiskPaths(home, 'i-b').folder).toSorted(
       (one, other) => one - other,
     );
     assert.ok(first);
@@ -301,7 +301,7 @@ install(session, archive, unpack(session, archive))`;
     await runInMachine(home, 'i-d', 'sh', '-ec', label);
     await assert.rejects(mount('i-d'), /expected one with the label .*got: \/dev\/nvme1n1 \/dev\/nvme2n1/);
     await machines.stop('i-d', 10);
-    assert.ok(await pollUntilTrue(5000, () => loopDevicesBelow(home).length === 0));
+    assert.ok(await pollUntilTrue(5000, () => loopDevicesInFolder(home).length === 0));
     await machines.remove('i-d');
     await machines.volumes.remove(volume.id);
   });
@@ -314,9 +314,9 @@ install(session, archive, unpack(session, archive))`;
     owner.kill('SIGKILL');
     await once(owner, 'exit');
     const folder = machinesFolder(home);
-    assert.notDeepEqual(processesRootedBelow(folder), []);
+    assert.notDeepEqual(processesWithOverlayIn(folder), []);
     await destroySandboxResources(home, OWNER_TEST_ADDRESSES.index);
-    assert.deepEqual([nspawnProcessesBelow(folder), processesRootedBelow(folder)], [[], []]);
+    assert.deepEqual([nspawnProcessesBelow(folder), processesWithOverlayIn(folder)], [[], []]);
     assert.deepEqual(await listNetworkNamespaces(OWNER_TEST_ADDRESSES.index), []);
     assert.ok(!instancesWithCgroups().includes('i-owned'));
     assert.deepEqual(await readdir(home), []);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { cidrContains, prefixLength, subnetAddress } from '../../sandbox/network/addresses.ts';
 import { diffIpSteps } from '../../sandbox/network/apply.ts';
-import { renderInternet } from '../../sandbox/network/internet.ts';
+import { renderInternetNamespace } from '../../sandbox/network/internet.ts';
 import type { NetworkModel, RouteModel, SecurityRuleModel } from '../../sandbox/network/model.ts';
 import {
   interfaceLink,
@@ -130,7 +130,7 @@ describe('security groups', () => {
 describe('the internet namespace', () => {
   test('routes the Elastic IPs of VPCs with an attached internet gateway', () => {
     const commands = (changes: Partial<NetworkModel>): string =>
-      renderInternet(model(changes), settings(ADDRESSES))
+      renderInternetNamespace(model(changes), settings(ADDRESSES))
         .steps.map((step) => step.add)
         .join('\n');
     assert.match(commands({}), /route replace 198\.19\.30\.10\/32 via 100\.\S+ dev v-vpc-one onlink/);

@@ -16,7 +16,7 @@ import type { OperationType } from '../../domain/operations.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import {
   buildChangeRequest,
-  planRequiredChange,
+  planChangeOrThrow,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
@@ -125,7 +125,7 @@ export class ServiceHarness<Z extends TestZone> {
   /** Starts a change of one service, with its plan already approved. */
   change(wish: DesiredService): Promise<WorkflowHandle> {
     const { service } = wish;
-    const { hash } = planRequiredChange(buildChangeRequest(this.zoneState, wish, this.recorded[service]));
+    const { hash } = planChangeOrThrow(buildChangeRequest(this.zoneState, wish, this.recorded[service]));
     return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
   }
 

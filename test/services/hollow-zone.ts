@@ -12,7 +12,7 @@ import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
 import { KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { runRegistrationAgent } from '../../agents/presence/presence.ts';
-import { agentKey } from '../../domain/discovery/keys.ts';
+import { agentLivenessKey } from '../../domain/discovery/keys.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
@@ -169,7 +169,7 @@ export class HollowZone implements TestZone {
       bootId: 'this',
       signal: this.#stopping.signal,
       files: new MachineFiles(this.#discovery.folder),
-      open: () => connectToDiscoveryEtcd(access, agentKey(node)),
+      open: () => connectToDiscoveryEtcd(access, agentLivenessKey(node)),
       isMachineStopping: async () => false,
     });
   }

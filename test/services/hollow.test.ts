@@ -11,7 +11,7 @@ import { ServiceHarness } from './harness.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';
-import { syncHostGroups } from '../../activities/service/host-groups.ts';
+import { syncPlacementHostNames } from '../../activities/service/host-groups.ts';
 import { until } from '../system/until.ts';
 
 const PORT = 8080;
@@ -56,7 +56,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
   test('host groups follow the placement of a service', async (t) => {
     const { access } = lab.zone;
     const cluster = connectKubernetes(access.kubernetes, t.signal);
-    void syncHostGroups(access, t.signal, (error) => t.diagnostic(String(error)));
+    void syncPlacementHostNames(access, t.signal, (error) => t.diagnostic(String(error)));
     const group = () => withDiscoveryEtcd(access.discovery, (client) => client.get('/groups/web').string());
     const becomes = (hosts: string | null) =>
       until(`the group to be ${hosts}`, 50, async () => (await group()) === hosts);

@@ -12,7 +12,7 @@ import {
   getApiServerPath,
   type KubernetesAccess,
 } from '../../activities/cloud/kubernetes/client.ts';
-import { serviceKeys } from '../../domain/discovery/layout.ts';
+import { serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
 import {
   definitionSchema,
   INSTANCE_NUMBER_LABEL,
@@ -286,7 +286,7 @@ function projectedKeys(service: string, definition: Buffer, all: Hosts): Readonl
   const { scheme, publicNames, hostPort } = definitionSchema.parse(JSON.parse(definition.toString()));
   const hosts = Object.fromEntries(numbersIn(all, service).map((number) => [number, '127.0.0.1:1']));
   const port = hostPort === undefined ? {} : { hostPort };
-  return serviceKeys(service, { scheme, names: publicNames, hosts, ...port });
+  return serviceRouteEtcdEntries(service, { scheme, names: publicNames, hosts, ...port });
 }
 const numbersIn = (hosts: Hosts, service: string): number[] =>
   [...hosts.keys()]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runQuotaLoop } from '../../workers/keep-limited.ts';
+import { runEtcdQuotaEnforcementLoop } from '../../workers/keep-limited.ts';
 
 test("enforces the services' etcd quota even if metrics are disabled", async () => {
   const ended = new AbortController();
@@ -10,6 +10,6 @@ test("enforces the services' etcd quota even if metrics are disabled", async () 
     ended.abort();
     return { hoarder: '2026-01-01T00:00:00Z' };
   };
-  await runQuotaLoop(limit, undefined, ended.signal);
+  await runEtcdQuotaEnforcementLoop(limit, undefined, ended.signal);
   assert.equal(limited, 1);
 });

@@ -5,7 +5,11 @@ import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
 import { lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
-import { LOCK_MANAGER_MESSAGES, type LockRelease, type QueuePosition } from '../../domain/lock/messages.ts';
+import {
+  LOCK_MANAGER_MESSAGES,
+  type LockReleaseRequest,
+  type QueuePosition,
+} from '../../domain/lock/messages.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { LockHarness, QUIET_MS } from './lock-harness.ts';
 
@@ -128,7 +132,7 @@ suite('the zone lock manager', () => {
     await keeper.signal(LOCK_MANAGER_MESSAGES.release, {
       operation: operationIdOf(holder.workflowId, firstRunOf(await holder.describe())),
       last: true,
-    } satisfies LockRelease);
+    } satisfies LockReleaseRequest);
     for (const one of [holder, thief]) stage.release(one);
     assert.deepEqual(await Promise.all([holder.result(), thief.result()]), [1, 1]);
   });

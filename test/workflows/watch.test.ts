@@ -15,7 +15,7 @@ import {
   zoneWatchWorkflowId,
   type WatchStatus,
 } from '../../domain/zone/operations/watch.ts';
-import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
+import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../system/until.ts';
 import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
 import { realServer } from './toy-runtime.ts';
@@ -47,7 +47,7 @@ suite('the zone watch', () => {
     for (const initialDeaths = zones.get(zone)?.deaths; ;) {
       const { active, approved = true, off, deaths } = zones.get(zone)!;
       const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
-      const isNews = deaths === initialDeaths && knownProblemKeys(seen).join() !== known.join();
+      const isNews = deaths === initialDeaths && unhealthyInstanceKeys(seen).join() !== known.join();
       if (!active || limitMs === 0 || isNews) return seen;
       await Context.current().sleep(20);
     }

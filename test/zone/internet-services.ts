@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { NamespaceServer } from '../../sandbox/dns/child.ts';
+import { NetnsServerProcess } from '../../sandbox/dns/child.ts';
 import { RESOLVER_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { internetNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
@@ -22,14 +22,14 @@ export class InternetServices {
   readonly issuer: string;
   /** URL of the root certificate under which Pebble issues certificates. */
   readonly roots: string;
-  readonly #servers: readonly NamespaceServer[];
+  readonly #servers: readonly NetnsServerProcess[];
   readonly #remove: () => void;
   readonly #resolver = new Resolver();
 
   private constructor(
     address: string,
     authority: string,
-    servers: readonly NamespaceServer[],
+    servers: readonly NetnsServerProcess[],
     remove: () => void,
   ) {
     this.#remove = remove;
@@ -65,7 +65,7 @@ export class InternetServices {
     const provider = { ...options, host, port: PORTS.provider, tls: { key, cert } };
     const names = `${RESOLVER_SERVICE_ADDRESS}:53`;
     const servers = [
-      new NamespaceServer({
+      new NetnsServerProcess({
         name: 'pebble',
         command: 'env',
         namespace,
@@ -79,7 +79,7 @@ export class InternetServices {
           names,
         ],
       }),
-      new NamespaceServer({
+      new NetnsServerProcess({
         name: 'provider',
         command: process.execPath,
         namespace,

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { CERTIFICATE_LATE_METRIC } from '../../domain/machines/monitoring.ts';
+import { RENEWAL_OVERDUE_METRIC } from '../../domain/machines/monitoring.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
@@ -161,7 +161,7 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
       const { data } = await getJson<{ data: { result: { metric: { job: string } }[] } }>(9090, path);
       return data.result.map(({ metric }) => metric.job);
     };
-    assert.deepEqual(await count(`${CERTIFICATE_LATE_METRIC} > time() + 200 * 86400`), ['machine']);
+    assert.deepEqual(await count(`${RENEWAL_OVERDUE_METRIC} > time() + 200 * 86400`), ['machine']);
     assert.deepEqual(await count('time() - zonewright_router_current_timestamp_seconds < 60'), [
       'border-agent',
     ]);

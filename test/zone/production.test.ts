@@ -14,7 +14,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { ZoneHealth } from '../../clients/overview/health.ts';
 import type { Explanation } from '../../domain/explain.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
@@ -92,7 +92,7 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
   test('tags every taggable resource with the version that created it', async () => {
     const resources = (await awsProxy().inventory()).filter(({ tags }) => tags['zonewright:zone'] === ZONE);
     assert.ok(new Set(resources.map(({ kind }) => kind)).size > 10);
-    const others = resources.filter(({ tags }) => tags['zonewright:version'] !== RELEASE);
+    const others = resources.filter(({ tags }) => tags['zonewright:version'] !== ZONEWRIGHT_VERSION);
     assert.deepEqual(others, []);
   });
 

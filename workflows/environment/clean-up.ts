@@ -10,7 +10,7 @@ import { sleep } from '@temporalio/workflow';
 import type { RemainingResource } from '../../activities/zone/sweep-queries.ts';
 import {
   canRemoveLeftovers,
-  UNSHARED_RESOURCE_KINDS,
+  OPERATION_OWNED_KINDS,
   type InterruptedOperation,
 } from '../../domain/operations/terminated.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
@@ -68,7 +68,7 @@ async function sweepLeftovers(
   { operation: owner }: InterruptedOperation,
   { remove, end }: { readonly remove: boolean; readonly end: number },
 ): Promise<{ readonly left: readonly RemainingResource[]; readonly removed: number }> {
-  const sweep = { scope: { operation: owner }, kinds: UNSHARED_RESOURCE_KINDS };
+  const sweep = { scope: { operation: owner }, kinds: OPERATION_OWNED_KINDS };
   let removed = 0;
   for (let round = 1; ; round++) {
     const { left, againAfterMs } = await operation.read.sweep(sweep, `listing the leftovers of ${owner}`);

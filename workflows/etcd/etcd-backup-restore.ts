@@ -47,7 +47,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
         'restoring it into a scratch etcd',
       ),
     );
-    keepBackup(operation);
+    exemptBackupFromRollback(operation);
     const retained = await applyRetention(operation, input);
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
@@ -108,7 +108,7 @@ const claimStep = (operation: Operation, origin: BackupOrigin, bucket: string): 
 const RETENTION_MS = 5 * 60_000;
 
 /** Exempts the new backup from rollback. Called before retention deletes older backups that the new one replaces. */
-export const keepBackup = (operation: Operation): void =>
+export const exemptBackupFromRollback = (operation: Operation): void =>
   operation.commit(`backup ${operation.id} is proven`, 'etcd-backup');
 
 async function applyRetention(

@@ -14,13 +14,13 @@ import type { BackupOrigin } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import { machineStepPrefix } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { stopInstanceStepId, revisionBump, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import { approve } from '../runtime/approval.ts';
-import { leftoverFailure } from '../runtime/ending.ts';
+import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { declinedFailure } from '../runtime/questions.ts';
@@ -29,7 +29,7 @@ import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { runUndos } from '../runtime/undo.ts';
 import { createManifestEditor } from '../manifest/manifest.ts';
 import { deleteMachineFiles, undoEntryFor } from '../manifest/resources.ts';
-import { takeBackup, keepBackup } from './etcd-backup-restore.ts';
+import { takeBackup, exemptBackupFromRollback } from './etcd-backup-restore.ts';
 import { runProof } from './proof.ts';
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
@@ -67,7 +67,7 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
     const restored = { instanceId, mark: left?.mark, seed: discovery.seed };
     const { revision } = await verifyRestoredZone(operation, input, plan, restored);
     await discovery.resumeRouting();
-    keepBackup(operation);
+    exemptBackupFromRollback(operation);
     await deleteSnapshotCopy(operation);
     await deleteOldDirector(operation, input, plan, manifest);
     return {
@@ -132,7 +132,7 @@ async function deleteOldDirector(
   const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepPrefix(old.machine)] };
   const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${old.machine}`);
   // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
-  const left = parts.filter(({ kind }) => !(IN_ZONE_KINDS as readonly Kind[]).includes(kind));
+  const left = parts.filter(({ kind }) => !(KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind));
   await operation.passCommitPoint(COMMIT_REASON, async () => {
     await operation.askOnFailure(`removing ${old.machine}`, async () => {
       const stuck = await runUndos(
@@ -140,7 +140,7 @@ async function deleteOldDirector(
         left.map((part) => undoEntryFor(part, part.kind === 'instance' ? 2 : 1, zone)),
         operation,
       );
-      if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
+      if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
     });
     await manifest.forget(parts.map(({ step }) => step));
     await deleteMachineFiles(operation, zone, parts);

@@ -2,7 +2,7 @@
 import { getExternalWorkflowHandle, log, TemporalFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { chunksOf } from '../../domain/pagination.ts';
-import { isAdoption } from '../../domain/lock/epoch.ts';
+import { isAdoptZoneRequest } from '../../domain/lock/epoch.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { inQueueOrder, lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
 import type {
@@ -67,7 +67,8 @@ export class LockQueue {
    * is waiting for them. Requests to adopt a zone also go first.
    */
   front(): LockRequest[] {
-    const rank = (request: LockRequest) => (request.under === undefined && !isAdoption(request) ? 1 : 0);
+    const rank = (request: LockRequest) =>
+      request.under === undefined && !isAdoptZoneRequest(request) ? 1 : 0;
     return this.requests.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_REQUESTS);
   }
 

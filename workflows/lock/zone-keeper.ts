@@ -23,7 +23,7 @@ import { z } from 'zod';
 import { lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
 import {
   lockReleaseSchema,
-  type LockRelease,
+  type LockReleaseRequest,
   type ReconcileLockInput,
   type ReconcileLockResult,
 } from '../../domain/lock/messages.ts';
@@ -35,7 +35,7 @@ import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '..
 import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { LockQueue, lockQueueSchema } from './queue.ts';
-import { scheduleUnfenced } from '../runtime/activities.ts';
+import { scheduleWithoutLease } from '../runtime/activities.ts';
 
 const keeperInput = z.object({
   zone: z.string().min(1),
@@ -120,7 +120,7 @@ class LockManager {
     this.#due = true;
   }
 
-  #release(release: LockRelease): void {
+  #release(release: LockReleaseRequest): void {
     if (!lockReleaseSchema.safeParse(release).success)
       return log.warn('Ignored an invalid lock release', { release });
     this.#ending.add(release.operation);
@@ -132,7 +132,7 @@ class LockManager {
     this.#due = false;
     const settle = this.#settleInput();
     try {
-      const settled = await scheduleUnfenced['keeper.settle'](settle, {
+      const settled = await scheduleWithoutLease['keeper.settle'](settle, {
         ...SHORT_ACTIVITY_OPTIONS,
         taskQueue: TASK_QUEUES.keeper,
         summary: `assigning the lock (${settle.requests.length} queued, ${settle.ending.length} releasing)`,
@@ -181,7 +181,7 @@ class LockManager {
       summary: 'checking that the lock holders are still running',
     };
     try {
-      await scheduleUnfenced['keeper.watch'](
+      await scheduleWithoutLease['keeper.watch'](
         { zone: this.#input.zone },
         { ...pollingOptions(MONTH_MS), ...what },
       );

@@ -27,7 +27,7 @@ export async function joinWorkerBatch(
   await waitForApiServer(operation, place.zone);
   await joinWithHealthCheck(operation, place, { steps, refs }, (created) =>
     operation.runConcurrently(
-      ...machines.map((machine) => () => checkWorkerHealth(operation, { machine, hash }, created)),
+      ...machines.map((machine) => () => checkWorkerNodeHealth(operation, { machine, hash }, created)),
     ),
   );
   operation.commit(`${machines.map(({ name }) => name).join(', ')} have joined`);
@@ -64,7 +64,7 @@ export const waitForApiServer = (operation: Operation, zone: string) =>
   );
 
 /** Health check of a worker: the node is ready, and the border reaches a test pod on it over the new routes. */
-export async function checkWorkerHealth(
+export async function checkWorkerNodeHealth(
   operation: Operation,
   { machine, hash }: Pick<JoinPlan, 'machine' | 'hash'>,
   refs: StepOutputs,

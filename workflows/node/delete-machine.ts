@@ -2,7 +2,7 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { nodeStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
-import { leftoverFailure } from '../runtime/ending.ts';
+import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runUndos } from '../runtime/undo.ts';
 import { undoEntryFor } from '../manifest/resources.ts';
@@ -23,7 +23,7 @@ export async function deleteMachineResources(
     undoEntryFor(part, LAYERS[part.kind] ?? 1, zone),
   );
   const stuck = await runUndos(entries, operation);
-  if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
+  if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
 }
 
 /** Builds a manifest entry for a machine's Node object if there is none, as for machines created with the zone. */

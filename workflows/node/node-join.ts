@@ -17,7 +17,7 @@ import { checkDirectorHealth, checkEtcdAcceptsMember } from './director.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { joinWithHealthCheck, checkWorkerHealth, waitForApiServer } from '../manifest/joins.ts';
+import { joinWithHealthCheck, checkWorkerNodeHealth, waitForApiServer } from '../manifest/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;
@@ -47,7 +47,7 @@ export async function joinMachine(
   const { name: machine, role, privateIp } = plan.machine;
   return joinWithHealthCheck(operation, place, { steps: plan.steps, refs }, async (created, manifest) => {
     const instanceId = requireOutput(created, instanceStep(machine));
-    const answered = await checkWorkerHealth(operation, plan, created);
+    const answered = await checkWorkerNodeHealth(operation, plan, created);
     if (role === 'director') await checkDirectorHealth(operation, plan);
     if (role === 'border') {
       const border = { ...place, domain: plan.domain, machine };

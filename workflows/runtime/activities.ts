@@ -108,5 +108,7 @@ export const scheduleMutation: MutationActivityProxy<
 > = activityProxy(scheduleWithLease);
 
 /** Schedules an activity that needs no lease, on the task queue that `options` names. */
-export const scheduleUnfenced: Calls<UnfencedActivities, [options: ActivityOptions & { taskQueue: string }]> =
-  activityProxy((name, input, options) => scheduleActivity(name, [input], options));
+export const scheduleWithoutLease: Calls<
+  UnfencedActivities,
+  [options: ActivityOptions & { taskQueue: string }]
+> = activityProxy((name, input, options) => scheduleActivity(name, [input], options));

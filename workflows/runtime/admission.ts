@@ -19,7 +19,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal } from './messages.ts';
 import type { Operation } from './operation.ts';
 import { pollingOptions, RECORD_ACTIVITY_OPTIONS } from './retries.ts';
-import { scheduleUnfenced } from './activities.ts';
+import { scheduleWithoutLease } from './activities.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 
@@ -54,7 +54,7 @@ export function createZoneLockClient(operation: Operation): ZoneLockClient {
   });
   const answered = () => end !== undefined;
   const ask = (request: LockRequest) =>
-    scheduleUnfenced['keeper.ask'](request, {
+    scheduleWithoutLease['keeper.ask'](request, {
       ...pollingOptions(MONTH_MS),
       taskQueue: TASK_QUEUES.keeper,
       summary: `requesting the lock on ${request.zone}`,
@@ -93,7 +93,7 @@ export function createZoneLockClient(operation: Operation): ZoneLockClient {
       const { id, endsZone, input } = operation;
       if (!asked || input.zone === undefined) return;
       try {
-        await scheduleUnfenced['keeper.release'](
+        await scheduleWithoutLease['keeper.release'](
           { zone: input.zone, operation: id, last: endsZone },
           {
             ...RECORD_ACTIVITY_OPTIONS,

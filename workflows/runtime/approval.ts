@@ -46,7 +46,7 @@ export function assertPlanApproved(operation: RunControl): void {
 }
 
 /** Requires the approval, then waits while the operation is paused. */
-export async function beforeMutation(operation: RunControl): Promise<void> {
+export async function waitUntilMutationAllowed(operation: RunControl): Promise<void> {
   assertPlanApproved(operation);
   await operation.waitIfPaused();
 }

@@ -6,10 +6,10 @@ import {
   TemporalFailure,
   workflowInfo,
 } from '@temporalio/workflow';
-import type { CarriedStatus } from '../../domain/explain.ts';
+import type { ContinueAsNewStatus } from '../../domain/explain.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { runStateName } from '../../domain/store/operation-text.ts';
+import { continueAsNewStateName } from '../../domain/store/operation-text.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { scheduleRead } from './activities.ts';
 import type { ZoneLockClient } from './admission.ts';
@@ -30,13 +30,13 @@ export function isHistoryLong(most = MAX_EVENTS): boolean {
 
 /** The state that one run passes to the next. */
 interface SavedState {
-  readonly status: CarriedStatus;
+  readonly status: ContinueAsNewStatus;
   readonly undos: SavedUndoStack;
   readonly fence?: Fence | undefined;
   readonly left: unknown;
 }
 
-const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runStateName(runs) });
+const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: continueAsNewStateName(runs) });
 
 /**
  * Continues as new if the history is long, and returns otherwise. Call it between two units of work, when nothing is in

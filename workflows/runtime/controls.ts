@@ -1,7 +1,7 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
-import { operationControlArgs, decideArgs, formatPausingActor } from '../../domain/explain.ts';
+import { operationControlArgs, decideArgs, formatPausedBy } from '../../domain/explain.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { formatActor, reasonSuffix } from '../../domain/text/actors.ts';
+import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import type { OperationStatus } from './status.ts';
 import {
@@ -25,7 +25,9 @@ function mustBeWithinLimits(args: ControlArgs): void {
 /** Returns text that names who already answered the question and how, or an empty string if it was not answered. */
 function earlierAnswerText({ decisions }: OperationStatus, question: string): string {
   const decision = decisions.findLast((one) => one.question === question);
-  return decision === undefined ? '' : `${formatActor(decision)} has already decided "${decision.choice}", `;
+  return decision === undefined
+    ? ''
+    : `${formatUserIdentity(decision)} has already decided "${decision.choice}", `;
 }
 
 /** The status line that an aborted operation shows during its rollback. */
@@ -34,7 +36,7 @@ export const ABORTED_HEADLINE = 'aborted: undoing what was done';
 /** Who aborted the operation and why, e.g. ` (bob: superseded by …)`. Empty if no reason was given. */
 export function abortReasonText({ decisions }: OperationStatus): string {
   const decision = decisions.findLast(({ question }) => question === 'abort');
-  return decision?.reason ? ` (${formatActor(decision)}${reasonSuffix(decision.reason)})` : '';
+  return decision?.reason ? ` (${formatUserIdentity(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
 /**
@@ -70,8 +72,7 @@ export function installOperationHandlers(status: OperationStatus, abort: () => v
     {
       validator: (args) => {
         mustBeControl(args);
-        if (status.paused)
-          throw refuse(`Cannot pause: paused already by ${formatPausingActor(status.paused)}`);
+        if (status.paused) throw refuse(`Cannot pause: paused already by ${formatPausedBy(status.paused)}`);
       },
     },
   );

@@ -2,11 +2,11 @@
 import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { splitIntoPages } from '../../domain/store/operation-text.ts';
-import { reasonOf, withRemark } from '../../domain/failures/failure.ts';
-import { IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
+import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_HEADLINE, abortReasonText } from './controls.ts';
-import { failureType, KEPT_FAILURE_TYPE } from './failure-types.ts';
+import { failureType, NO_ROLLBACK_FAILURE_TYPE } from './failure-types.ts';
 import { writePagedText } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
@@ -40,7 +40,7 @@ export async function finishSucceededOperation<R>(operation: Operation, result: 
     result,
     ...(clean ? {} : { left: [...namesOf(stuck), ...left] }),
   });
-  if (!clean) throw leftoverFailure(operation, stuck, left);
+  if (!clean) throw incompleteRollbackFailure(operation, stuck, left);
   return result;
 }
 
@@ -53,7 +53,7 @@ const scopeOf = ({ id, input: { zone } }: Operation): SweepScope => ({
 /** The kinds of resource that the operation created, except in-cluster ones, which a search by AWS tag cannot find. */
 const kindsOf = ({ undos }: Operation): Kind[] =>
   [...new Set(undos.entries.map(({ kind }) => kind))].filter(
-    (kind) => !(IN_ZONE_KINDS as readonly Kind[]).includes(kind),
+    (kind) => !(KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind),
   );
 
 /** Ids of resources that the cleanup must not delete: those that are not being undone, and those of other owners. */
@@ -69,7 +69,7 @@ export async function finishFailedOperation(
   error: TemporalFailure,
 ): Promise<TemporalFailure> {
   const { status, undos } = operation;
-  const kept = error instanceof ApplicationFailure && error.type === KEPT_FAILURE_TYPE;
+  const kept = error instanceof ApplicationFailure && error.type === NO_ROLLBACK_FAILURE_TYPE;
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
   status.undoing(outcome === 'aborted' ? ABORTED_HEADLINE : 'undoing what was done');
@@ -95,7 +95,7 @@ export async function finishFailedOperation(
     await logFailure(() => callback({ kept, undone, stuck: namesOf(stuck) }));
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };
   await logFailure(() => writeRecord(operation, end));
-  if (stuck.length + left.length > 0) return leftoverFailure(operation, stuck, left, error);
+  if (stuck.length + left.length > 0) return incompleteRollbackFailure(operation, stuck, left, error);
   if (outcome === 'aborted') {
     return ApplicationFailure.create({
       type: 'Aborted',
@@ -108,7 +108,7 @@ export async function finishFailedOperation(
   return ApplicationFailure.create({
     type: inner,
     nonRetryable: true,
-    message: withRemark(reasonOf(error), rollbackText(operation, kept)),
+    message: appendToFirstLine(reasonOf(error), rollbackText(operation, kept)),
     cause: error,
   });
 }
@@ -141,7 +141,7 @@ function rollbackText({ status, undos }: Operation, kept: boolean): string {
 const namesOf = (stuck: readonly FailedUndo[]): string[] => stuck.map(({ step }) => step);
 
 /** The `Leftover` failure, which lists the steps that could not be undone and the resources that remain. */
-export function leftoverFailure(
+export function incompleteRollbackFailure(
   operation: Operation,
   stuck: readonly FailedUndo[],
   left: readonly string[],

@@ -10,7 +10,7 @@ import { formatDuration } from '../../domain/durations.ts';
 import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 
 /** Type of the failure that ends an operation without a rollback. */
-export const KEPT_FAILURE_TYPE = 'Kept';
+export const NO_ROLLBACK_FAILURE_TYPE = 'Kept';
 
 /**
  * Returns the resource ids in a `ForeignResource` failure. These resources have zonewright's tags or name but another
@@ -26,7 +26,7 @@ export function foreignResourceIds(error: unknown): readonly string[] {
 
 /** The zonewright failure type of an error, unwrapped from Temporal's failure chain. */
 export function failureType(error: unknown): string {
-  if (error instanceof ApplicationFailure && error.type && error.type !== KEPT_FAILURE_TYPE) {
+  if (error instanceof ApplicationFailure && error.type && error.type !== NO_ROLLBACK_FAILURE_TYPE) {
     if (error.type === UNREGISTERED_ACTIVITY) return 'GateFailed';
     // Polling activities throw `NotYet` to be retried, so a workflow sees it only after the wait has timed out.
     return error.type === 'NotYet' ? 'GaveUp' : error.type;
@@ -52,7 +52,12 @@ export function timeoutToGaveUpFailure(ms: number, what: string, error: unknown)
 
 /** Wraps a failure so that the operation ends without a rollback. */
 export const withoutRollback = (cause: TemporalFailure): TemporalFailure =>
-  ApplicationFailure.create({ type: KEPT_FAILURE_TYPE, nonRetryable: true, message: reasonOf(cause), cause });
+  ApplicationFailure.create({
+    type: NO_ROLLBACK_FAILURE_TYPE,
+    nonRetryable: true,
+    message: reasonOf(cause),
+    cause,
+  });
 
 /** True if no worker picked up the activity in time. */
 export const isScheduleToStartTimeout = (error: unknown): boolean => timedOut(error, 'SCHEDULE_TO_START');

@@ -4,7 +4,7 @@ import type { LockRequest } from '../../domain/lock/leases.ts';
 import {
   LOCK_MANAGER_MESSAGES,
   type LockReply,
-  type LockRelease,
+  type LockReleaseRequest,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 
@@ -28,6 +28,6 @@ export const decideUpdate = defineUpdate<string, [DecideArgs]>('decide');
 
 /** Messages between a zone's lock manager and the operations on that zone. */
 export const lockRequestSignal = defineSignal<[LockRequest]>(LOCK_MANAGER_MESSAGES.ask);
-export const lockReleaseSignal = defineSignal<[LockRelease]>(LOCK_MANAGER_MESSAGES.release);
+export const lockReleaseSignal = defineSignal<[LockReleaseRequest]>(LOCK_MANAGER_MESSAGES.release);
 export const lockQueuePositionQuery = defineQuery<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing);
 export const lockReplySignal = defineSignal<[LockReply]>(LOCK_MANAGER_MESSAGES.answer);

@@ -16,7 +16,7 @@ import {
   type ReadActivityProxy,
   type WaitActivityProxy,
 } from './activities.ts';
-import { beforeMutation, assertPlanApproved } from './approval.ts';
+import { waitUntilMutationAllowed, assertPlanApproved } from './approval.ts';
 import { RunControl } from './run-control.ts';
 import { timeoutToGaveUpFailure } from './failure-types.ts';
 import type { FailedUndo } from './questions.ts';
@@ -153,7 +153,7 @@ export class Operation extends RunControl {
   }
 
   async #mutate(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
-    await beforeMutation(this);
+    await waitUntilMutationAllowed(this);
     const mutate = () => scheduleWithLease(name, input, this, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
     return this.askOnFailure(summary, mutate, 'MachineFailed');
   }
@@ -207,7 +207,7 @@ export class Operation extends RunControl {
   }
 
   #beforeWait(name: string): Promise<void> {
-    return isMutatingWait(name) ? beforeMutation(this) : this.waitIfPaused();
+    return isMutatingWait(name) ? waitUntilMutationAllowed(this) : this.waitIfPaused();
   }
 
   /** Runs `body` and shows it as a step in the operation's progress. */

@@ -2,9 +2,9 @@
 import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/workflow';
 import { HOUR, MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
-import type { Question } from '../../domain/explain.ts';
+import type { OperationQuestion } from '../../domain/explain.ts';
 import {
-  isScheduleActor,
+  isStartedBySchedule,
   type OperationInput,
   type OperationDefinition,
 } from '../../domain/operations/definition.ts';
@@ -28,7 +28,7 @@ export interface QuestionContext {
 /** Maximum length of a question. It fits a container registry's error: about 400 characters, with the cause last. */
 const LONGEST_QUESTION = 1_500;
 
-export type QuestionSpec = Pick<Question, 'id' | 'text' | 'choices' | 'default'>;
+export type QuestionSpec = Pick<OperationQuestion, 'id' | 'text' | 'choices' | 'default'>;
 
 /**
  * Asks the user a question and returns the choice. An operation that a schedule started gets the default at once.
@@ -41,7 +41,7 @@ export async function askUser(
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
   const { status, input } = operation;
-  if (isScheduleActor(input.actor)) return question.default;
+  if (isStartedBySchedule(input.actor)) return question.default;
   // Only one question is open at a time. The others wait here.
   while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;
@@ -56,7 +56,7 @@ async function openQuestion(
 ): Promise<string> {
   const at = new Date();
   const deadline = new Date(at.getTime() + deadlineMs).toISOString();
-  const mine: Question = { ...question, askedAt: at.toISOString(), deadline };
+  const mine: OperationQuestion = { ...question, askedAt: at.toISOString(), deadline };
   const before = status.decisions.length;
   const decision = () => status.decisions.slice(before).find((one) => one.question === mine.id);
   status.open(mine);
@@ -85,7 +85,7 @@ export async function askAboutFailedUndos(
   stuck: readonly FailedUndo[],
 ): Promise<'retry' | 'wait' | 'leave'> {
   const { status, input } = operation;
-  if (isScheduleActor(input.actor) || input.onFailure !== 'ask') return 'leave';
+  if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask') return 'leave';
   const steps = stuck.map(({ step }) => `"${step}"`).join(', ');
   const reasons = [...new Set(stuck.map(({ because }) => firstLine(because)))].join('; ');
   const choice = await openQuestion(
@@ -117,7 +117,7 @@ async function askAboutFailure(
   // After the commit point there is nothing to roll back to.
   const canRollBack = status.noReturn === undefined;
   if (operation.onFailure !== 'ask') return canRollBack ? operation.onFailure : 'keep';
-  if (isScheduleActor(input.actor)) return canRollBack ? 'roll-back' : 'keep';
+  if (isStartedBySchedule(input.actor)) return canRollBack ? 'roll-back' : 'keep';
   return askUser(operation, {
     id: status.nextQuestionId(),
     text: truncateMiddle(failureText(step, error), LONGEST_QUESTION),

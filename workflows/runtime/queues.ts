@@ -1,13 +1,13 @@
 import { ApplicationFailure, type ActivityOptions } from '@temporalio/workflow';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
-import { PKI_KINDS, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { PKI_KINDS, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 
 /** The task queue of a resource kind's handler. */
 export function taskQueueForKind(kind: Kind, zone: string | undefined): string {
   if ((PKI_KINDS as readonly Kind[]).includes(kind)) return TASK_QUEUES.pki;
-  if (!(IN_ZONE_KINDS as readonly Kind[]).includes(kind)) return TASK_QUEUES.aws;
+  if (!(KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind)) return TASK_QUEUES.aws;
   if (zone === undefined)
     throw ApplicationFailure.nonRetryable(
       `Cannot choose a task queue for "${kind}": it needs a zone`,

@@ -1,6 +1,6 @@
 import { CancellationScope, condition, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
-import type { OperationTarget } from '../../domain/lock/scope.ts';
+import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
@@ -13,7 +13,7 @@ import { UndoStack } from './undo.ts';
 export class RunControl implements QuestionContext {
   /** The definition of the operation's type. */
   readonly row: OperationDefinition;
-  readonly input: OperationInput & OperationTarget;
+  readonly input: OperationInput & LockScopeInput;
   readonly status: OperationStatus;
   /** The operation's undo stack. Only the runtime uses it directly; workflows call `commit` and `passCommitPoint`. */
   readonly undos = new UndoStack();

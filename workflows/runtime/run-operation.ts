@@ -13,8 +13,8 @@ import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { migrateDeprecatedInput, inputDeprecationNotes } from '../../domain/operations/deprecated-inputs.ts';
 import {
-  isScheduleActor,
-  isZoneWatchActor,
+  isStartedBySchedule,
+  isStartedByZoneWatch,
   type InputSchema,
   type OperationInput,
   type OperationDefinition,
@@ -148,8 +148,8 @@ function refuseDisallowedActor(
   what: string,
 ): void {
   const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);
-  if (isScheduleActor(actor) && !startedBy.includes('schedule'))
+  if (isStartedBySchedule(actor) && !startedBy.includes('schedule'))
     throw refuse('a user: this operation cannot be started by a schedule');
-  if (isZoneWatchActor(actor) && !startedBy.includes('watch'))
+  if (isStartedByZoneWatch(actor) && !startedBy.includes('watch'))
     throw refuse('a user: this operation cannot be started by a zone watch');
 }

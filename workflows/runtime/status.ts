@@ -12,12 +12,12 @@ import {
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import {
   explanationText,
-  formatPausingActor,
-  type Decision,
+  formatPausedBy,
+  type AnsweredQuestion,
   type Explanation,
-  type CarriedStatus,
+  type ContinueAsNewStatus,
   type OperationProgress,
-  type Question,
+  type OperationQuestion,
   type StepView,
   type OperationWait,
 } from '../../domain/explain.ts';
@@ -166,11 +166,11 @@ export class OperationStatus {
   readonly #steps = new StepLog();
   readonly #waits = new OperationWaits(() => this.#publish());
   readonly #publisher = new StatusPublisher();
-  readonly #decisions: Decision[] = [];
+  readonly #decisions: AnsweredQuestion[] = [];
   #phase: OperationPhase = 'running';
   #undoing = '';
   #paused: Explanation['paused'];
-  #question: Question | undefined;
+  #question: OperationQuestion | undefined;
   #questions = 0;
   #noReturn: string | undefined;
   #isStale = false;
@@ -188,10 +188,10 @@ export class OperationStatus {
   get paused(): Explanation['paused'] {
     return this.#paused;
   }
-  get question(): Question | undefined {
+  get question(): OperationQuestion | undefined {
     return this.#question;
   }
-  get decisions(): readonly Decision[] {
+  get decisions(): readonly AnsweredQuestion[] {
     return this.#decisions;
   }
   /** Why the operation cannot be aborted at the moment, if it is passing a commit point. */
@@ -223,13 +223,13 @@ export class OperationStatus {
   }
 
   /** Shows a question to the user in the operation's status. Only one question can be open at a time. */
-  open(question: Question): void {
+  open(question: OperationQuestion): void {
     this.#question = question;
     this.#publish();
   }
 
   /** Closes a question, whether or not it was answered. */
-  close(question: Question): void {
+  close(question: OperationQuestion): void {
     if (this.#question === question) this.#question = undefined;
     this.#publish();
   }
@@ -238,7 +238,7 @@ export class OperationStatus {
   decided({
     actorName,
     ...decision
-  }: Omit<Decision, 'at' | 'actorName'> & { actorName: string | undefined }) {
+  }: Omit<AnsweredQuestion, 'at' | 'actorName'> & { actorName: string | undefined }) {
     this.#decisions.push({ ...decision, ...(actorName === undefined ? {} : { actorName }), at: now() });
     if (this.#question?.id === decision.question) this.#question = undefined;
   }
@@ -248,12 +248,12 @@ export class OperationStatus {
     return `failure-${++this.#questions}`;
   }
 
-  get past(): CarriedStatus {
+  get past(): ContinueAsNewStatus {
     return { steps: this.#steps.views, decisions: this.#decisions, questions: this.#questions };
   }
 
   /** Restores the previous run's status. Decisions that this run has already received stay last. */
-  restore({ steps, decisions, questions }: CarriedStatus): void {
+  restore({ steps, decisions, questions }: ContinueAsNewStatus): void {
     this.#steps.recall(steps);
     this.#decisions.unshift(...decisions);
     this.#questions = questions;
@@ -357,7 +357,7 @@ function stateOf({ phase, question, paused, waits, isLate }: StatusSnapshot): Op
 
 function headlineOf({ phase, question, paused, waits, undoing }: StatusSnapshot): string {
   if (question) return `asks: ${question.text}`;
-  if (paused) return `paused by ${formatPausingActor(paused)}`;
+  if (paused) return `paused by ${formatPausedBy(paused)}`;
   if (phase === 'undoing') return undoing;
   if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;
   return phase;

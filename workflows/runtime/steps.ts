@@ -13,7 +13,7 @@ import {
   type PlannedStep,
   type StepOutputs,
 } from '../../domain/plan.ts';
-import { RELEASE } from '../../domain/release.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { resources, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { assertPlanApproved } from './approval.ts';
@@ -238,6 +238,6 @@ function ownerOf(operation: Operation, planned: PlannedStep, incarnation: number
     name: planned.name,
     ...(zone === undefined ? {} : { zone }),
     ...(planned.role === undefined ? {} : { role: planned.role }),
-    version: RELEASE,
+    version: ZONEWRIGHT_VERSION,
   };
 }

@@ -15,7 +15,7 @@ import { updateDefinitionStep, addInstancesStep, placementSteps } from './steps.
 import { waitUntilRegistered, waitUntilDefinitionLoaded } from './waits.ts';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
-export async function adjustService(
+export async function updateServiceInPlace(
   operation: Operation,
   plan: InPlaceServiceChange,
   found: ServiceDescription,

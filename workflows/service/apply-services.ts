@@ -3,7 +3,7 @@
  *
  * 1. Compare the running services with the file, and plan.
  * 2. Roll each service that needs new instances (`rollService`).
- * 3. Adjust each service that only needs scaling or a new definition (`adjustService`).
+ * 3. Adjust each service that only needs scaling or a new definition (`updateServiceInPlace`).
  * 4. With `prune`, remove the services that the file does not name. No undo.
  *
  * On failure only the current service is rolled back. Services that are finished keep their change.
@@ -23,7 +23,7 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
 import { readServicesInBatches, readRecordedServices } from '../manifest/services.ts';
-import { adjustService } from './adjust.ts';
+import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilTerminated, rollService, type RollResult } from './roll.ts';
 import {
@@ -31,7 +31,7 @@ import {
   withoutInstanceStatus,
   assertNoAutoscalers,
 } from './rolling-service-update.ts';
-import { waitUntilDrained, waitUntilRoutesUnfrozen, type ServiceWaitTarget } from './waits.ts';
+import { waitUntilDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -150,7 +150,12 @@ async function applyItem(
       await rollService(operation, await readPlanItem(operation, 'ApplyServices', list, at), found, recorder),
     ];
   if (list === 'adjustments')
-    await adjustService(operation, await readPlanItem(operation, 'ApplyServices', list, at), found, recorder);
+    await updateServiceInPlace(
+      operation,
+      await readPlanItem(operation, 'ApplyServices', list, at),
+      found,
+      recorder,
+    );
   else {
     const gone = await readPlanItem(operation, 'ApplyServices', list, at);
     await removeOne(
@@ -180,7 +185,7 @@ async function removeOne(
 /** Removes a service from the routers, drains it and stops it. There is no undo; running it again finishes the job. */
 async function removeService(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   generations: readonly Generation[],
   drainSeconds: number,
 ): Promise<void> {

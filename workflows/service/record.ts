@@ -1,6 +1,6 @@
 import { CancellationScope } from '@temporalio/workflow';
 import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts';
-import { needsNodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import { needsCredentialOrSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import {
   credentialsOf,
   generationsOf,
@@ -98,7 +98,8 @@ export function createServicesRecorder(
     beginAdjustment: async ({ service, spec, placement, placedAt }) => {
       open.set(service, undefined);
       const before = recorded[service];
-      if (before === undefined || !needsNodeMounts(spec) || isEqualJson(placement, placedAt)) return;
+      if (before === undefined || !needsCredentialOrSecretMounts(spec) || isEqualJson(placement, placedAt))
+        return;
       await note({ [service]: { ...before, placement } });
     },
     finish: async (plan) => {

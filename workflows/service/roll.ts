@@ -29,7 +29,7 @@ import {
   waitUntilRegistered,
   waitUntilDrained,
   serviceWaitOptions,
-  type ServiceWaitTarget,
+  type ServiceWaitParams,
 } from './waits.ts';
 
 export interface RollResult {
@@ -118,7 +118,7 @@ interface Growth {
 /** Starts instances in batches. Each batch must be healthy before the next starts. */
 export async function startInBatches(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   { generation, first }: Generation,
   { batches, health, prove }: Growth,
 ): Promise<void> {
@@ -185,7 +185,7 @@ interface Retirement {
  */
 export async function retireInstances(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   { going, keep, drainSeconds, found, move }: Retirement,
 ): Promise<readonly string[]> {
   const { service } = target;
@@ -203,7 +203,7 @@ export async function retireInstances(
 /** Waits until stopped instances have terminated. */
 export async function waitUntilTerminated(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   going: readonly Generation[],
 ): Promise<void> {
   const { service } = target;

@@ -12,7 +12,7 @@
  * 6. Wait for the soak time and the metric gate.
  * 7. Commit point: delete the old generations and record the revision.
  *
- * If no instance has to be replaced, `adjustService` scales the running generation instead. `steps.ts` links each step
+ * If no instance has to be replaced, `updateServiceInPlace` scales the running generation instead. `steps.ts` links each step
  * that has an undo to its resource handler.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
@@ -30,7 +30,7 @@ import { approve } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
-import { adjustService } from './adjust.ts';
+import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServiceEntry, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
 
@@ -64,7 +64,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     await approve(operation, plan.hash, what);
     return isRoll(plan)
       ? rollService(operation, plan, found, recorder)
-      : adjustService(operation, plan, found, recorder);
+      : updateServiceInPlace(operation, plan, found, recorder);
   });
 
 /** The service's generations and definition, without the health of its instances. */

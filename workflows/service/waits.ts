@@ -8,14 +8,14 @@ import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 
 /** The service to wait for, and the timeouts. */
-export interface ServiceWaitTarget {
+export interface ServiceWaitParams {
   readonly zone: string;
   readonly service: string;
   readonly options: Pick<RollOptions, 'progressSeconds' | 'giveUpSeconds'>;
 }
 
 export const serviceWaitOptions = (
-  { zone, options }: ServiceWaitTarget,
+  { zone, options }: ServiceWaitParams,
   what: string,
   extraMs = 0,
 ): OperationWaitOptions => ({
@@ -31,7 +31,7 @@ export const serviceWaitOptions = (
  */
 export const waitUntilRoutesUnfrozen = (
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
 ): Promise<ServiceDescription> =>
   operation.waitFor['service.thawed'](
     { service: target.service },
@@ -48,7 +48,7 @@ export const waitUntilRoutesUnfrozen = (
 /** Runs `wait`. If it finds the service's routes frozen by a service discovery fault, repeats it after the recovery. */
 async function retryWhileFrozen<T extends { readonly frozenSince?: string | undefined }>(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   wait: () => Promise<T>,
 ): Promise<T> {
   for (;;) {
@@ -61,7 +61,7 @@ async function retryWhileFrozen<T extends { readonly frozenSince?: string | unde
 /** Waits until `atLeast` of the instances are registered and known to every router. */
 export function waitUntilRegistered(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   instances: InstanceRange,
   atLeast: number,
 ): Promise<RegistrationWaitResult> {
@@ -75,7 +75,7 @@ export function waitUntilRegistered(
 /** Waits until every router has loaded the service definition. */
 export function waitUntilDefinitionLoaded(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
 ): Promise<RouterWaitResult> {
   const { service } = target;
   const what = `every router to load the definition of ${service}`;
@@ -91,7 +91,7 @@ export function waitUntilDefinitionLoaded(
  */
 export async function waitUntilDrained(
   operation: Operation,
-  target: ServiceWaitTarget,
+  target: ServiceWaitParams,
   going: readonly Generation[],
   drainSeconds: number,
 ): Promise<readonly string[]> {

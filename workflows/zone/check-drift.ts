@@ -10,7 +10,7 @@ import type { DriftPage } from '../../activities/zone/drift-queries.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
-import { isScheduleActor, isZoneWatchActor } from '../../domain/operations/definition.ts';
+import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { driftText, type ResourceDrift, type Drift } from '../../domain/zone/operations/drift.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
@@ -37,7 +37,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     for (const { kind, id, step } of strays)
       all.push({ change: 'stray', kind, id, step, how: ['not in the manifest'] });
     const drift = { zone, compared, differing: all.length, differences: all.slice(0, MAX_LISTED) };
-    if (all.length === 0 || !(isScheduleActor(actor) || isZoneWatchActor(actor))) return drift;
+    if (all.length === 0 || !(isStartedBySchedule(actor) || isStartedByZoneWatch(actor))) return drift;
     // Users do not see the result of an automatic run, so report drift as a failure, which triggers a notification.
     throw ApplicationFailure.nonRetryable(
       truncate(driftText(drift), 2_000),

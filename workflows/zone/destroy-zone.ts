@@ -14,7 +14,7 @@ import { machineStorePrefixes, type DestroyStep } from '../../domain/zone/operat
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
-import { leftoverFailure } from '../runtime/ending.ts';
+import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { undoEntryFor } from '../manifest/resources.ts';
 import { readClusterResources } from '../runtime/cluster-resources.ts';
@@ -62,7 +62,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
       { kept: new Set(found.kept), undos: [] },
       operation,
     );
-    if (left.length > 0) throw leftoverFailure(operation, [], left);
+    if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
     const closed = { ...change(), steps: [], state: 'destroyed' } as const;
     await operation.mutate['manifest.forget'](closed, 'closing the manifest');
     operation.markZoneEnded();
@@ -145,5 +145,5 @@ async function deleteResources(
   await operation.waitIfPaused();
   commitDestruction(operation, domain);
   const stuck = await runUndos(entries, operation);
-  if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
+  if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
 }

@@ -10,7 +10,7 @@
 import { MINUTE } from '../../domain/durations.ts';
 import type { EnvironmentRecord } from '../../domain/environment.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { expectedDnsAnswers, wildcardTargets } from '../../domain/zone/dns/environment-records.ts';
+import { expectedDnsAnswers, zonesBehindWildcardRecord } from '../../domain/zone/dns/environment-records.ts';
 import {
   oldRecordsTtlSeconds,
   promotionText,
@@ -45,7 +45,7 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
       updatedAt: new Date().toISOString(),
       ...where,
     });
-    const before = wildcardTargets(environment, plan.before);
+    const before = zonesBehindWildcardRecord(environment, plan.before);
     const begun = noteOf({ ...before, promotion: { zone, operation: operation.id } });
     // Not cancellable, so that the undo below is registered exactly when this write has happened.
     await operation.mutateNonCancellable['environment.note'](begun, 'recording the start of the promotion');
@@ -58,7 +58,7 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
     await applyPlan(operation, [promotionStep(plan)], { refs });
     await waitForDnsPropagation(operation, plan);
-    const after = noteOf(wildcardTargets(environment, plan.records));
+    const after = noteOf(zonesBehindWildcardRecord(environment, plan.records));
     await operation.mutate['environment.note'](after, 'recording the new DNS target');
     return {
       zone,

@@ -17,7 +17,7 @@ import {
   type ClusterHealth,
 } from '../../domain/zone/state/health.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
-import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
+import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { scheduleRead } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
@@ -137,7 +137,11 @@ export class ZoneMonitor {
   /** Polls EC2 until the machine states differ from `before`, or returns the current states at once if it is absent. */
   async #pollEc2(before: MachineStates | undefined): Promise<MachineStates | string> {
     const poll = () =>
-      pollMachineStates(this.#place, before ? knownProblemKeys(before) : [], before ? POLL_MS.machines : 0);
+      pollMachineStates(
+        this.#place,
+        before ? unhealthyInstanceKeys(before) : [],
+        before ? POLL_MS.machines : 0,
+      );
     this.#atEc2 = new CancellationScope();
     try {
       return await this.#atEc2.run(poll);

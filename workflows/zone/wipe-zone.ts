@@ -8,7 +8,7 @@
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { approve } from '../runtime/approval.ts';
-import { leftoverFailure } from '../runtime/ending.ts';
+import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { sweepForLeftovers } from '../runtime/undo.ts';
 
@@ -30,7 +30,7 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
       progressMs: 15 * MINUTE,
     });
     const left = await sweepForLeftovers({ zone, environment }, { kept: new Set(), undos: [] }, operation);
-    if (left.length > 0) throw leftoverFailure(operation, [], left);
+    if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
     operation.markZoneEnded();
     return { zone, removed: found.count };
   });

@@ -22,7 +22,7 @@ import {
 import { displayText } from '../../domain/display-text.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
-import { watchActor } from '../../domain/operations/definition.ts';
+import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { canListNodes } from '../../domain/zone/state/health.ts';
@@ -32,7 +32,7 @@ import {
   type ReplacementDecision,
 } from '../../domain/zone/operations/watch.ts';
 import {
-  knownProblemKeys,
+  unhealthyInstanceKeys,
   UNRESPONSIVE_STATE,
   machineStateText,
   findDownMachines,
@@ -121,7 +121,9 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
 /** Monitors through EC2 only, for runs that predate the border's check. Short polls make them continue as new soon. */
 async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefined> {
   while (!isHistoryLong(MAX_EVENTS)) {
-    const seen = await pollMachineStates(state, knownProblemKeys(state), 10_000).catch(activityFailureReason);
+    const seen = await pollMachineStates(state, unhealthyInstanceKeys(state), 10_000).catch(
+      activityFailureReason,
+    );
     if (typeof seen === 'string') {
       publishWatchStatus(buildWatchStatus(state, `its machines cannot be looked at: ${seen}`));
       await sleep('5 minutes', { summary: 'retry delay: cannot check the machines' });
@@ -171,7 +173,7 @@ function replacement(
     bucket,
     machine,
     instanceId,
-    actor: watchActor(zone),
+    actor: zoneWatchInitiatorName(zone),
     reason: `${machineStateText(off)} since ${since}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
     // The machine's pods are already lost.
     force: true,
@@ -224,7 +226,7 @@ async function checkDriftWhenDue(state: WatchState): Promise<WatchState> {
     zone,
     environment,
     bucket,
-    actor: watchActor(zone),
+    actor: zoneWatchInitiatorName(zone),
     onFailure: 'keep',
   };
   const options = { workflowId: `drift-${zone}`, args: [input], parentClosePolicy };

@@ -155,7 +155,7 @@ async function respondingVoters(
 export async function withEtcdVoters<T>(
   access: EtcdAccess,
   body: (client: Etcd3) => Promise<T>,
-  convertError: (error: Error) => unknown = toEtcdNotYet('etcd', access),
+  convertError: (error: Error) => unknown = toRetryableEtcdError('etcd', access),
   excludedId?: string,
 ): Promise<T> {
   const client = await openEtcd(access, excludedId);
@@ -168,7 +168,7 @@ export async function withEtcdVoters<T>(
   }
 }
 
-export const toEtcdNotYet =
+export const toRetryableEtcdError =
   (what: string, { endpoints }: EtcdAccess, delayMs = 1_000) =>
   ({ message }: Error): NotYet =>
     new NotYet(`waiting for ${what} at ${endpoints.join(', ')}: ${message}`, delayMs);

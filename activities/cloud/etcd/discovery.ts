@@ -9,7 +9,7 @@ import type { DiscoveryUser, EtcdKeyGrant } from '../../../domain/discovery/acce
 import { prefixRangeEnd } from '../../../domain/discovery/keys.ts';
 import type { EtcdEntry } from '../../../domain/discovery/values.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { openEtcd, toEtcdNotYet, type EtcdAccess } from './client.ts';
+import { openEtcd, toRetryableEtcdError, type EtcdAccess } from './client.ts';
 
 /** How long an idle client stays open for reuse. Finding responsive members takes longer than most requests. */
 const IDLE_MS = 3_000;
@@ -42,7 +42,7 @@ export async function withDiscoveryEtcd<T>(
     if (sharedClients.get(name) === shared) sharedClients.delete(name);
     throw error instanceof ZonewrightError || !(error instanceof Error)
       ? error
-      : toEtcdNotYet('discovery', access)(error);
+      : toRetryableEtcdError('discovery', access)(error);
   } finally {
     shared.users -= 1;
     if (shared.users === 0)

@@ -52,7 +52,7 @@ export function nodeNotReadyReason(node: V1Node): string | undefined {
   return ready ? `${ready.reason ?? 'Unknown'}: ${ready.message ?? ''}` : 'the kubelet has not reported yet';
 }
 
-export interface NodeChange {
+export interface KubernetesNodePatch {
   readonly annotations?: Readonly<Record<string, string | null>>;
   readonly labels?: Readonly<Record<string, string | null>>;
   readonly taints?: readonly V1Taint[];
@@ -63,7 +63,7 @@ export interface NodeChange {
 export async function patchNode(
   access: KubernetesAccess,
   node: V1Node,
-  { annotations, labels, ...spec }: NodeChange,
+  { annotations, labels, ...spec }: KubernetesNodePatch,
   signal: AbortSignal,
 ): Promise<void> {
   await connectKubernetes(access, signal).core.patchNode({

@@ -5,7 +5,7 @@ const isDeclared = (metadata?: V1ObjectMeta): boolean =>
   metadata?.annotations?.[RECREATABLE_ANNOTATION] === 'true';
 
 /** Namespace and name of the claim that a volume is bound to. */
-export const claimOf = ({ spec }: V1PersistentVolume): string | undefined =>
+export const boundPvcName = ({ spec }: V1PersistentVolume): string | undefined =>
   spec?.claimRef && `${spec.claimRef.namespace}/${spec.claimRef.name}`;
 
 /** Lists the volumes whose data is annotated as recreatable, on the volume itself or on its claim. */
@@ -19,5 +19,7 @@ export async function recreatableVolumes(core: CoreV1Api): Promise<V1PersistentV
       .filter(({ metadata }) => isDeclared(metadata))
       .map(({ metadata }) => `${metadata?.namespace}/${metadata?.name}`),
   );
-  return volumes.items.filter((volume) => isDeclared(volume.metadata) || declared.has(claimOf(volume) ?? ''));
+  return volumes.items.filter(
+    (volume) => isDeclared(volume.metadata) || declared.has(boundPvcName(volume) ?? ''),
+  );
 }

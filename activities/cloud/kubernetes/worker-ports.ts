@@ -16,7 +16,7 @@ const CLASS = 'zonewright.dev/host-port';
 const named = (service: string) => ({ name: `${service}-host`, namespace: SERVICES_NAMESPACE });
 
 /** Opens a service's port on all worker nodes, replacing its previous port. `undefined` closes the port. */
-export async function openWorkerPort(
+export async function openPortOnWorkerNodes(
   cluster: Cluster,
   service: string,
   port: number | undefined,
@@ -40,11 +40,11 @@ export async function openWorkerPort(
         },
       },
     });
-  if (port !== undefined) await syncWorkerPortAddresses(cluster);
+  if (port !== undefined) await syncHostPortIngressIps(cluster);
 }
 
 /** Sets the ingress addresses of every Service that exposes a worker port to the IPs of the current worker nodes. */
-export async function syncWorkerPortAddresses({ core }: Cluster): Promise<void> {
+export async function syncHostPortIngressIps({ core }: Cluster): Promise<void> {
   const all = await core.listNamespacedService({
     namespace: SERVICES_NAMESPACE,
     labelSelector: SERVICE_LABEL,

@@ -2,7 +2,7 @@ import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { readBackups, type Backup, type BackupStore } from '../../../domain/etcd/catalogue.ts';
 import { isAlreadyExists } from '../aws/errors.ts';
-import { ifUnchanged, putObject, readObject } from './objects.ts';
+import { etagWriteCondition, putObject, readObject } from './objects.ts';
 import { allPages } from '../../../domain/pagination.ts';
 
 /** Implements `BackupStore` on an S3 bucket. */
@@ -21,7 +21,7 @@ export const s3BackupStore = (s3: S3Client, bucket: string, signal: AbortSignal)
     read: (key) => readObject(s3, { bucket, key }, signal),
     write: async (key, text, seen) => {
       try {
-        await putObject(s3, { bucket, key }, text, ifUnchanged(seen), { signal });
+        await putObject(s3, { bucket, key }, text, etagWriteCondition(seen), { signal });
         return true;
       } catch (error) {
         if (isAlreadyExists(error)) return false;

@@ -4,7 +4,7 @@ import { fenceKey } from '../../../domain/lock/fence.ts';
 import { lockStateSchema, initialLockState, type LockState } from '../../../domain/lock/leases.ts';
 import { readStored } from '../../../domain/store/formats.ts';
 import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
-import { deleteVersion, ifUnchanged, putObject, readObject } from './objects.ts';
+import { deleteVersion, etagWriteCondition, putObject, readObject } from './objects.ts';
 
 /** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
 export interface StoredLock {
@@ -45,9 +45,15 @@ export async function writeLockRecord(
   signal: AbortSignal,
 ): Promise<StoredLock> {
   const name = { bucket, key: fenceKey(holding.zone) };
-  const put = putObject(s3, name, JSON.stringify({ format: 1, ...holding }), ifUnchanged(previous.etag), {
-    signal,
-  });
+  const put = putObject(
+    s3,
+    name,
+    JSON.stringify({ format: 1, ...holding }),
+    etagWriteCondition(previous.etag),
+    {
+      signal,
+    },
+  );
   const written = await put.catch((error: unknown) => {
     if (!isAlreadyExists(error) && !isNotFound(error)) throw error;
     throw new NotYet(`"${name.key}" was modified concurrently`, 100, {});

@@ -21,7 +21,7 @@ export async function readManifest(
 }
 
 /** @throws {ZonewrightError} `InvalidInput` if the manifest does not exist */
-export async function mustReadManifest(
+export async function readManifestOrThrow(
   s3: S3Client,
   name: S3ObjectLocation,
   signal: AbortSignal,

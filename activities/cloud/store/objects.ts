@@ -100,7 +100,7 @@ export async function readObject(
 }
 
 /** The condition for a write that succeeds only if the object still has this ETag, or still does not exist. */
-export const ifUnchanged = (etag: string | undefined): Condition =>
+export const etagWriteCondition = (etag: string | undefined): Condition =>
   etag === undefined ? { ifNew: true } : { ifMatch: etag };
 
 type Condition = { readonly ifNew: true } | { readonly ifMatch: string };
@@ -136,7 +136,7 @@ const UNMATCHABLE_ETAG = `"${'0'.repeat(32)}"`;
  *
  * @throws the S3 error, if the write fails for any other reason
  */
-export async function mustBeWritable(
+export async function assertObjectWritable(
   s3: S3Client,
   name: S3ObjectLocation,
   signal: AbortSignal,
@@ -250,7 +250,7 @@ export async function writeIfUnchanged(
 ): Promise<void> {
   const { cancellationSignal: signal } = Context.current();
   try {
-    await putObject(s3, name, JSON.stringify(document), ifUnchanged(etag), { signal });
+    await putObject(s3, name, JSON.stringify(document), etagWriteCondition(etag), { signal });
   } catch (error) {
     if (isAlreadyExists(error))
       throw new NotYet(`retrying the write of "${name.key}": it was modified concurrently`, 500);

@@ -16,7 +16,7 @@ export interface OwnedObject {
  * Lists the objects that match `isWanted` and whose owner metadata is in `scope`. Checks only the newest version of
  * each key: objects with an owner are written once, while leases and manifests have thousands of versions.
  */
-export async function objectsInScope(
+export async function listObjectsInSweepScope(
   s3: S3Client,
   bucket: string,
   prefix: string,

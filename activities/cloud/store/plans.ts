@@ -34,7 +34,7 @@ export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
 });
 
 /** Reads one page of an operation's stored text. @throws {ZonewrightError} `GateFailed` if it does not exist */
-export async function mustReadPage(
+export async function readTextPageOrThrow(
   { bucket, read }: PlanStore,
   page: TextPageId,
   signal: AbortSignal,
@@ -46,18 +46,18 @@ export async function mustReadPage(
 }
 
 /** Reads and joins all pages of an operation's stored text. */
-export async function mustReadPages(
+export async function readAllTextPagesOrThrow(
   store: PlanStore,
   text: Omit<TextPageId, 'page'>,
   pages: number,
   signal: AbortSignal,
 ): Promise<string> {
-  const read = (page: number) => mustReadPage(store, { ...text, page }, signal);
+  const read = (page: number) => readTextPageOrThrow(store, { ...text, page }, signal);
   return (await pMap(Array(pages).keys(), read, BOUNDED_CONCURRENCY)).join('');
 }
 
 /** Reads an operation's plan as JSON text. @throws {ZonewrightError} `GateFailed` if it does not exist */
-export async function mustReadPlan(
+export async function readPlanOrThrow(
   store: PlanStore,
   operation: string,
   signal: AbortSignal,
@@ -73,7 +73,8 @@ export const readPlan = async <T extends PlannedOperation>(
   store: PlanStore,
   operation: string,
   signal: AbortSignal,
-): Promise<PlannerResult<T>> => JSON.parse(await mustReadPlan(store, operation, signal)) as PlannerResult<T>;
+): Promise<PlannerResult<T>> =>
+  JSON.parse(await readPlanOrThrow(store, operation, signal)) as PlannerResult<T>;
 
 /**
  * Returns a text that a plan contains inline or references in S3.

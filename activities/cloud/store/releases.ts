@@ -1,13 +1,16 @@
 /** Reads which zonewright release each machine of a zone runs. The CLI's version is clients/zones/releases.ts. */
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { collectPages } from '../../../domain/pagination.ts';
-import { mustHaveCapableBorders, type OperationOnMachine } from '../../../domain/zone/state/border-needs.ts';
+import {
+  assertBordersCanRunOperation,
+  type OperationOnMachine,
+} from '../../../domain/zone/state/border-needs.ts';
 import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import {
   findMachineReleases,
   assertImagesNotOutdated,
   type MachineRelease,
-  type ReleaseSources,
+  type MachineReleaseLookups,
   type Tags,
 } from '../../../domain/zone/state/releases.ts';
 import type { Clients } from '../aws/clients.ts';
@@ -22,7 +25,7 @@ export function machineReleases(
   signal: AbortSignal,
   role?: string,
 ): Promise<MachineRelease[]> {
-  const sources: ReleaseSources = {
+  const sources: MachineReleaseLookups = {
     imageTags: (ids) => imageTags(ec2, ids, signal),
     text: async (name) => (await readObject(s3, name, signal))?.text,
   };
@@ -39,13 +42,13 @@ export async function requireBordersSupportOperation(
   const found = await readManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
   if (found === undefined) return;
   const { manifest } = found;
-  await mustHaveCapableBorders(manifest, operation, () =>
+  await assertBordersCanRunOperation(manifest, operation, () =>
     machineReleases(clients, manifest, signal, 'border'),
   );
 }
 
 /** @throws {InvalidInput} if one of the images is too old for a machine launched from it to join the zone */
-export async function mustHaveUsableImages(
+export async function assertImagesCanJoinZone(
   { ec2 }: Pick<Clients, 'ec2'>,
   zone: string,
   imageIds: readonly string[],

@@ -28,7 +28,7 @@ export async function readRenderedResources(
 }
 
 /** Identifies one stage (a batch of Kubernetes objects) in S3. Workflow histories hold this instead of the objects. */
-export interface StageRef {
+export interface ApplyStageRef {
   readonly bucket: string;
   readonly digest: string;
   readonly stage: number;
@@ -49,7 +49,10 @@ interface LoadedStage {
   readonly awaited: readonly StagedObject[];
 }
 
-export async function readStage(s3: S3Client, { bucket, digest, stage }: StageRef): Promise<LoadedStage> {
+export async function readApplyStage(
+  s3: S3Client,
+  { bucket, digest, stage }: ApplyStageRef,
+): Promise<LoadedStage> {
   const {
     namespace,
     objects,

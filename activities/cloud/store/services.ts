@@ -11,7 +11,7 @@ import { sha256Hex } from '../../../domain/hash.ts';
 import { zoneStateOf, type ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { manifestKey } from '../../../domain/zone/state/manifest.ts';
-import { mustReadManifest } from './manifests.ts';
+import { readManifestOrThrow } from './manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
 
 export interface ZoneServicesLocation {
@@ -30,7 +30,7 @@ export async function readZoneServices(
   { bucket, zone }: ZoneServicesLocation,
   signal: AbortSignal,
 ) {
-  const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
+  const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
   const key = servicesRecordKey(zone);
   const found = await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES);
   const stored: StoredServices | undefined = found && {
@@ -52,7 +52,7 @@ export async function readActiveZoneState(
 }
 
 /** Reads the desired services that a client uploaded. `services` is the digest of the document. */
-export async function mustReadServices(
+export async function readServicesSpecOrThrow(
   s3: S3Client,
   { bucket, services }: { readonly bucket: string; readonly services: string },
   signal: AbortSignal,

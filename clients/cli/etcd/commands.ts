@@ -111,7 +111,7 @@ function addBackupCommands(etcd: CliCommand): void {
 async function list(output: Output, name: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
-  const { rulesText } = await import('../../../domain/etcd/retention.ts');
+  const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
   const { listZoneBackups, readZoneRetention } = await import('../../etcd/backups.ts');
   const { retentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
@@ -133,7 +133,7 @@ async function list(output: Output, name: string): Promise<void> {
     '',
     ...backups.flatMap(skippedChecks),
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
-    `Retention: ${rulesText(retention.rules)}, and all pinned backups`,
+    `Retention: ${retentionRulesText(retention.rules)}, and all pinned backups`,
   ];
   output.result(
     { format: 'backups/1', zone, retention, backups: backups.map(withSnapshotHashes) },
@@ -161,8 +161,8 @@ const skippedChecks = ({ backup, state, proofs }: Backup): string[] =>
 
 async function pin(output: Output, name: string, selector: string, { reason }: { reason: string }) {
   const { pinBackup } = await import('../../etcd/pins.ts');
-  const { currentActor } = await import('../../operations/actor.ts');
-  const who = { actor: currentActor(), reason: redactUrls(reason), at: new Date().toISOString() };
+  const { currentUserIdentity } = await import('../../operations/actor.ts');
+  const who = { actor: currentUserIdentity(), reason: redactUrls(reason), at: new Date().toISOString() };
   const { zone, backup } = await pinBackup(name, selector, who);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: true },

@@ -95,7 +95,7 @@ async function findImagesWithUsers(
 ): Promise<(BakedImage & { readonly users: readonly string[] })[]> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { findImage, listImages, findImageUsers } = await import('../../images/catalog.ts');
+  const { findImage, listImages, findResourcesUsingImage } = await import('../../images/catalog.ts');
   const { listManifests } = await import('../../zones/manifests.ts');
   const context = loadContext();
   return withAws(context, async (aws) => {
@@ -105,7 +105,7 @@ async function findImagesWithUsers(
         : await Promise.all(idsOrNames.map((one) => findImage(aws, one)));
     const manifests = await listManifests(aws, context.store.bucket);
     return Promise.all(
-      images.map(async (one) => ({ ...one, users: await findImageUsers(aws, one, manifests) })),
+      images.map(async (one) => ({ ...one, users: await findResourcesUsingImage(aws, one, manifests) })),
     );
   });
 }

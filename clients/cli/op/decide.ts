@@ -5,7 +5,7 @@ import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type { Explanation } from '../../../domain/explain.ts';
 import { hasEnded } from '../../../domain/operations/states.ts';
-import { formatActor } from '../../../domain/text/actors.ts';
+import { formatUserIdentity } from '../../../domain/text/actors.ts';
 import { formatTime } from '../../../domain/text/time.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
@@ -76,7 +76,9 @@ function openQuestion({ operation, state, question, decisions }: Explanation, ch
   const last = decisions.at(-1);
   const ended = hasEnded(state) ? `it has ended (${state})` : 'it has no open question';
   const by =
-    last === undefined ? '' : `; ${formatActor(last)} decided "${last.choice}" at ${formatTime(last.at)} UTC`;
+    last === undefined
+      ? ''
+      : `; ${formatUserIdentity(last)} decided "${last.choice}" at ${formatTime(last.at)} UTC`;
   throw new ClientError(EXIT.refused, `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
 }
 

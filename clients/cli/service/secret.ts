@@ -38,13 +38,13 @@ async function set(output: Output, name: string, { file }: { readonly file?: str
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readSecretValue } = await import('../../secrets/read-value.ts');
   const { setSecret } = await import('../../secrets/store.ts');
-  const { currentActor } = await import('../../operations/actor.ts');
+  const { currentUserIdentity } = await import('../../operations/actor.ts');
   const context = loadContext();
   const { version, setAt, setBy } = await setSecret(
     context,
     name,
     await readSecretValue(name, file),
-    currentActor(),
+    currentUserIdentity(),
   );
   output.result(
     { format: 'set-secret/1', name, version, setAt, setBy },
@@ -55,11 +55,11 @@ async function set(output: Output, name: string, { file }: { readonly file?: str
 async function list(output: Output): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readSecrets, listSecretNames } = await import('../../secrets/store.ts');
-  const { usersOfSecrets } = await import('../../secrets/users.ts');
+  const { findSecretConsumers } = await import('../../secrets/users.ts');
   const context = loadContext();
   const [stored, users] = [
     await readSecrets(context, await listSecretNames(context), warnUnreadable),
-    await usersOfSecrets(context, warnUnreadable),
+    await findSecretConsumers(context, warnUnreadable),
   ];
   const secrets = Object.entries(stored).map(([name, { values }]) => ({
     name,

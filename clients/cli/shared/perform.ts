@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { currentActor } from '../../operations/actor.ts';
+import { currentUserIdentity } from '../../operations/actor.ts';
 import type { OperationRequest } from '../../requests/request.ts';
 import type { RequestDependencies } from '../../requests/sources.ts';
 import { parseStartOptions } from '../../requests/start-options.ts';
@@ -27,7 +27,7 @@ export async function performOperation(
   options: StartOptions,
   prepare: (sources: RequestDependencies) => Promise<OperationRequests>,
 ): Promise<ExitCode> {
-  const asker = { actor: currentActor(), ...parseStartOptions((name) => optionValue(options, name)) };
+  const asker = { actor: currentUserIdentity(), ...parseStartOptions((name) => optionValue(options, name)) };
   return withSources(output, async (sources) => {
     const invocation: CliInvocation = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();

@@ -37,7 +37,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { queryZoneHealth } = await import('../../zones/inspect.ts');
   const { readMachineReleases } = await import('../../overview/zone.ts');
   const { PartialReader } = await import('../../overview/partial-reader.ts');
-  const { releaseLines } = await import('../../terminal/releases.ts');
+  const { machineReleaseTableLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
@@ -59,7 +59,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
     ]);
     const text = [
       formatTable(['layer', 'status', ''], rows),
-      ...releaseLines(zone, releases ?? []),
+      ...machineReleaseTableLines(zone, releases ?? []),
       ...certificateLines(certificates),
       ...expired,
     ].join('\n');

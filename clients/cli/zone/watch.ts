@@ -38,8 +38,8 @@ async function watch(output: Output, name: string, { after, most, end }: Options
   const { parse } = await import('../../../domain/input/parse.ts');
   const { autoReplaceRulesSchema } = await import('../../../domain/zone/operations/watch.ts');
   const { findActiveZone, findZone } = await import('../../zones/find-zone.ts');
-  const { startZoneWatch, stopZoneWatch, watchRulesText } = await import('../../zones/watch.ts');
-  const { currentActor } = await import('../../operations/actor.ts');
+  const { startZoneWatch, stopZoneWatch, autoReplaceRulesText } = await import('../../zones/watch.ts');
+  const { currentUserIdentity } = await import('../../operations/actor.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   await withTemporal(async ({ client, context }) => {
@@ -48,7 +48,7 @@ async function watch(output: Output, name: string, { after, most, end }: Options
       // The ZoneWatch workflow can outlive the zone's manifest, so fall back to the name that the user typed.
       const { zone } = await findZone(name, context).catch(() => ({ zone: name }));
       const ended = await withAws(context, (aws) =>
-        stopZoneWatch(client, aws, { bucket, zone }, `ended by ${currentActor()}`),
+        stopZoneWatch(client, aws, { bucket, zone }, `ended by ${currentUserIdentity()}`),
       );
       const text = ended ? `${zone} is no longer watched` : `${zone} is not being watched`;
       return output.result({ format: 'watch/1', zone, watched: false }, text);
@@ -56,14 +56,14 @@ async function watch(output: Output, name: string, { after, most, end }: Options
     const { zone, environment, createdAt } = await findActiveZone(name, context);
     const rules = {
       ...parse(autoReplaceRulesSchema, { afterMs: after, most }, 'the options'),
-      approvedBy: currentActor(),
+      approvedBy: currentUserIdentity(),
     };
     await withAws(context, (aws) =>
       startZoneWatch(client, aws, { zone, environment, bucket, createdAt, ...rules }),
     );
     output.result(
       { format: 'watch/1', zone, watched: true, ...rules },
-      `${zone} is watched: ${watchRulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
+      `${zone} is watched: ${autoReplaceRulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
     );
   });
 }

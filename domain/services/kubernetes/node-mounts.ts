@@ -7,11 +7,11 @@ import {
   CREDENTIALS_ANNOTATION,
   CREDENTIALS_MOUNT_PATH,
   credentialsFolder,
-  userFolder,
+  credentialsFolderForUid,
   type Credential,
   type CredentialsAnnotation,
 } from '../spec/credentials.ts';
-import { allSecrets } from '../spec/oauth2.ts';
+import { serviceAndOAuth2Secrets } from '../spec/oauth2.ts';
 import {
   SECRETS_ANNOTATION,
   SECRETS_MOUNT_PATH,
@@ -35,7 +35,7 @@ interface NodeFolder {
 }
 
 /** The pod's annotations, volumes and mounts for credentials and secrets. They are empty if the service has none. */
-export function nodeMounts(
+export function credentialAndSecretMounts(
   service: string,
   {
     credentials = [],
@@ -57,7 +57,7 @@ export function nodeMounts(
       users.map((user) => ({
         name: `${name}-${user}`,
         // The agent creates the directory once all files are ready. Until then the kubelet does not start the pod.
-        hostPath: { path: userFolder(folder, user), type: 'Directory' },
+        hostPath: { path: credentialsFolderForUid(folder, user), type: 'Directory' },
       })),
     ),
     mountsOf: (user: number) =>
@@ -92,9 +92,9 @@ function secretsMount(service: string, secrets: readonly Secret[], users: number
 }
 
 /** True if a service's pods wait for credentials or secrets from their node. */
-export const needsNodeMounts = (
+export const needsCredentialOrSecretMounts = (
   spec: Pick<ServiceSpec, 'service_credentials' | 'secrets' | 'oauth2_clients'>,
-): boolean => spec.service_credentials.length + allSecrets(spec).length > 0;
+): boolean => spec.service_credentials.length + serviceAndOAuth2Secrets(spec).length > 0;
 
 /** Throws `InvalidInput` if a service has `service_credentials`. Call it for a zone that has no CA to sign them. */
 export function assertNoCredentials(

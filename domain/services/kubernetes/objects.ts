@@ -7,7 +7,7 @@ import {
 import { placementLabel } from '../../zone/spec/node-labels.ts';
 import { parseMountTarget, NOBODY_UID, RESERVED_VARIABLE_PREFIX } from '../spec/attributes.ts';
 import { escapeDollars } from '../spec/expansion.ts';
-import { nodeMounts } from './node-mounts.ts';
+import { credentialAndSecretMounts } from './node-mounts.ts';
 import type { Generation } from '../state/record.ts';
 import type { HealthCheck, ServicePodSettings } from './shape.ts';
 import { UNIT_LABEL, SYSTEMD_UNIT_UID } from './unit.ts';
@@ -44,7 +44,7 @@ const GRACE_SECONDS = 30;
  */
 export function statefulSet({ service, generation, version, first, shape }: GenerationObject) {
   const selected = generationLabels(service, { generation });
-  const fromNode = nodeMounts(service, shape);
+  const fromNode = credentialAndSecretMounts(service, shape);
   const unit = shape.unit ? { [UNIT_LABEL]: 'true' } : {};
   const labels = { ...selected, [VERSION_LABEL]: version, ...MANAGED_BY_LABEL, ...unit };
   return {
@@ -67,7 +67,7 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
 }
 
 type Labels = Readonly<Record<string, string>>;
-type NodeMounts = ReturnType<typeof nodeMounts>;
+type NodeMounts = ReturnType<typeof credentialAndSecretMounts>;
 
 function podSpec(service: string, selected: Labels, shape: ServicePodSettings, fromNode: NodeMounts) {
   const { containers, serving, health } = shape;

@@ -2,13 +2,13 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { InvalidInput } from '../../errors.ts';
 import type { Container, HealthCheckSpec } from '../spec/attributes.ts';
 import type { Credential } from '../spec/credentials.ts';
-import { expandedSequences } from '../spec/expansion.ts';
-import { allSecrets } from '../spec/oauth2.ts';
+import { sequencesKubeletExpands } from '../spec/expansion.ts';
+import { serviceAndOAuth2Secrets } from '../spec/oauth2.ts';
 import { quantityValue } from '../spec/quantities.ts';
 import type { Secret } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
-import { placeholderContainer, unitPort } from './unit.ts';
-import { argumentsOf, variableReferenceNotes } from '../spec/values.ts';
+import { systemdServicePauseContainer, unitPort } from './unit.ts';
+import { containerArgs, variableReferenceNotes } from '../spec/values.ts';
 
 /** `/definitions/<service>` in the discovery etcd: how a service is routed, apart from its instances. */
 export interface ServiceDefinition {
@@ -74,8 +74,8 @@ export interface ServicePodSettings {
  */
 export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
-  const containers = port === undefined ? spec.containers : [placeholderContainer(port)];
-  const secrets = allSecrets(spec);
+  const containers = port === undefined ? spec.containers : [systemdServicePauseContainer(port)];
+  const secrets = serviceAndOAuth2Secrets(spec);
   const published = spec.public_endpoints.find(({ scheme }) => scheme !== undefined);
   const serving = containers.find(({ port }) =>
     published === undefined ? port !== undefined : port === published.port,
@@ -94,7 +94,7 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
       ...(resources === undefined ? {} : { resources }),
     })),
     args: Object.fromEntries(
-      containers.flatMap((one) => (one.args === undefined ? [] : [[one.name, argumentsOf(one)]])),
+      containers.flatMap((one) => (one.args === undefined ? [] : [[one.name, containerArgs(one)]])),
     ),
     ports: Object.fromEntries(
       containers.flatMap(({ name, port }) => (port === undefined ? [] : [[name, port]])),
@@ -111,7 +111,7 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
 }
 
 const needsEscaping = (container: Container): boolean =>
-  expandedSequences(argumentsOf(container), container.environment).length > 0;
+  sequencesKubeletExpands(containerArgs(container), container.environment).length > 0;
 
 /**
  * Strips the default `:ro` suffix from mount targets, so that `/data:ro` and `/data` give the same service version.
@@ -135,7 +135,7 @@ export const serviceVersionOf = (shape: ServicePodSettings): string =>
   sha256Hex(canonicalJson(shape)).slice(0, 12);
 
 /** The service's `host_port`, which is opened on every worker node. */
-export const workerPortIn = ({ containers }: ServiceSpec): number | undefined =>
+export const serviceHostPort = ({ containers }: ServiceSpec): number | undefined =>
   containers.find(({ host_port: port }) => port !== undefined)?.host_port;
 
 export function serviceDefinitionOf(
@@ -144,7 +144,7 @@ export function serviceDefinitionOf(
 ): ServiceDefinition {
   const { public_endpoints: all, drain_seconds: drainSeconds } = spec;
   const published = all.filter(({ scheme }) => scheme !== undefined);
-  const workerPort = workerPortIn(spec);
+  const workerPort = serviceHostPort(spec);
   const scheme = published[0]?.scheme ?? 'tcp';
   return {
     scheme,
@@ -164,7 +164,7 @@ export function serviceDefinitionOf(
  * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: reword them only in
  * `displayText`.
  */
-export function specificationNotes(name: string, spec: ServiceSpec): string[] {
+export function serviceSpecWarnings(name: string, spec: ServiceSpec): string[] {
   const notes: string[] = [];
   const noteIf = (is: boolean, what: string) => is && notes.push(`${name}: ${what}`);
   noteIf(

@@ -30,7 +30,7 @@ export const unitPort = ({
   (all.find(({ scheme }) => scheme !== undefined) ?? all[0])?.port ?? health?.port ?? monitored[0]?.port;
 
 /** Returns the placeholder container of a systemd service. After SIGTERM it runs until the service's port is closed. */
-export function placeholderContainer(port: number): Container {
+export function systemdServicePauseContainer(port: number): Container {
   const listens = `:${port.toString(16).toUpperCase().padStart(4, '0')} 0*:0000 0A`;
   const last = `while grep -qs '${listens}' /proc/net/tcp /proc/net/tcp6; do sleep 0.2; done; exit 0`;
   return {

@@ -9,7 +9,7 @@ import {
   type ServiceChange,
 } from './change.ts';
 import { specDifferenceLines } from './difference.ts';
-import { definitionsOf, assertClaimsAreFree } from './name-conflicts.ts';
+import { definitionsOf, assertNamesAndPortsFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
 import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';
@@ -17,7 +17,7 @@ import { placementNodesText } from './placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import type { Generation, RunningService } from '../state/record.ts';
 import type { RollOptions, RollPlan } from './roll.ts';
-import { specificationNotes } from '../kubernetes/shape.ts';
+import { serviceSpecWarnings } from '../kubernetes/shape.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 export interface ServiceRemoval {
@@ -93,7 +93,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
   }
-  assertClaimsAreFree(
+  assertNamesAndPortsFree(
     zoneState.zone,
     Object.fromEntries([...rolls, ...adjustments].map(({ service, definition }) => [service, definition])),
     definitionsOf({ ...zoneState.recorded, ...running }),
@@ -139,7 +139,7 @@ function notesOf(
     const closedPortNote = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
     return [
       service,
-      [...specificationNotes(service, spec), ...(port === undefined ? [] : [closedPortNote])],
+      [...serviceSpecWarnings(service, spec), ...(port === undefined ? [] : [closedPortNote])],
     ] as const;
   });
   return Object.fromEntries(all.filter(([, notes]) => notes.length > 0));

@@ -19,7 +19,7 @@ import { displayedSpecDifferences } from './difference.ts';
 import { ALL_WORKERS_GROUP, placementNodesText, placeAfterScaling } from './placement.ts';
 import {
   assertServiceCanRun,
-  definitionForDomain,
+  qualifiedRoutingDefinition,
   desiredInstanceCount,
   desiredPlacement,
   minAvailableOf,
@@ -139,7 +139,7 @@ const placementFor = (
   );
 
 /** Like `planChange`, but throws a `Conflict` error if the service already matches its specification. */
-export function planRequiredChange(request: ChangeRequest): ServiceChange {
+export function planChangeOrThrow(request: ChangeRequest): ServiceChange {
   const change = planChange(request);
   if (change) return change;
   const { zone, service, spec, running } = request;
@@ -160,7 +160,7 @@ function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceCha
   const batch = options.batch ?? spec.strategy?.batch;
   // Scaling down is allowed even if the zone could no longer start this service.
   if (count > runs.count || count === 0) assertServiceCanRun(request);
-  const definition = definitionForDomain(service, spec, request.domain);
+  const definition = qualifiedRoutingDefinition(service, spec, request.domain);
   const isDefined =
     isEqualJson(definition, definedAs) ||
     (isLegacyVersion(runs, spec) && isLegacyDefinition(definedAs, definition));

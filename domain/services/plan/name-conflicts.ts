@@ -9,7 +9,7 @@ import { InvalidInput } from '../../errors.ts';
  * @param held the current claims of all services in the zone, whichever file they came from
  * @throws {InvalidInput} naming each conflict
  */
-export function assertClaimsAreFree(
+export function assertNamesAndPortsFree(
   zone: string,
   wanted: Readonly<Record<string, RoutingClaims>>,
   held: Readonly<Record<string, RoutingClaims>>,

@@ -19,7 +19,7 @@ export interface WorkerNode {
 export const ALL_WORKERS_GROUP = 'all';
 
 /** Returns the worker nodes of a scheduling group, on which a service of that group is allowed to run. */
-export const eligibleWorkers = (
+export const workerNodesInGroup = (
   workers: readonly WorkerNode[],
   group: string = ALL_WORKERS_GROUP,
 ): readonly WorkerNode[] =>
@@ -51,7 +51,7 @@ export const placeService = (
   { group = ALL_WORKERS_GROUP, count }: { readonly group?: string | undefined; readonly count: number },
 ): Placement => ({
   group,
-  nodes: nodesOf(rankWorkers(service, eligibleWorkers(workers, group)).slice(0, count)),
+  nodes: nodesOf(rankWorkers(service, workerNodesInGroup(workers, group)).slice(0, count)),
 });
 
 /** The placement after some worker nodes are removed. Others replace them, and nothing else moves. */
@@ -60,7 +60,7 @@ export function placeOnRemainingWorkers(
   { group, nodes }: Placement,
   remaining: readonly WorkerNode[],
 ): Placement {
-  const order = rankWorkers(service, eligibleWorkers(remaining, group));
+  const order = rankWorkers(service, workerNodesInGroup(remaining, group));
   const stays = ({ machine, instanceId }: WorkerNode) => nodes[machine] === instanceId;
   const others = order.filter((worker) => !stays(worker));
   const stay = order.filter(stays);
@@ -83,7 +83,7 @@ export function isPlacedOrStandby(
   workers: readonly WorkerNode[],
   instanceId: string,
 ): boolean {
-  const others = rankWorkers(service, eligibleWorkers(workers, group)).filter(
+  const others = rankWorkers(service, workerNodesInGroup(workers, group)).filter(
     (worker) => nodes[worker.machine] !== worker.instanceId,
   );
   const lines = Map.groupBy(others, ({ availabilityZone }) => availabilityZone).values();

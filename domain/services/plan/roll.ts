@@ -3,7 +3,7 @@ import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import { isWithinFolders } from '../../zone/spec/host-paths.ts';
-import type { ImageRules } from '../../zone/spec/image-rules.ts';
+import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
 import { parseMountTarget } from '../spec/attributes.ts';
 import {
   rolloutSettingsOf,
@@ -17,7 +17,7 @@ import { instancesText } from '../state/instances.ts';
 import { secretLines } from '../spec/oauth2.ts';
 import { statefulSet } from '../kubernetes/objects.ts';
 import {
-  eligibleWorkers,
+  workerNodesInGroup,
   placementNodesText,
   placeService,
   currentNodesSuffix,
@@ -64,7 +64,7 @@ export interface RollRequest {
   readonly placedAt?: Placement | undefined;
   readonly options: RollOptions;
   /** The zone's rules for container images. */
-  readonly images?: ImageRules | undefined;
+  readonly images?: ContainerImagePolicy | undefined;
   /** The additional host paths that the zone allows. */
   readonly hostVolumes?: readonly string[] | undefined;
   /** True if the zone has a services CA, which services with credentials need. */
@@ -99,7 +99,7 @@ export interface RollPlan extends RolloutSettings {
 export const desiredInstanceCount = (
   { num_instances: wanted, scheduling_group: group }: ServiceSpec,
   workers: readonly WorkerNode[],
-): number => (wanted === 'all' ? eligibleWorkers(workers, group).length : wanted);
+): number => (wanted === 'all' ? workerNodesInGroup(workers, group).length : wanted);
 
 /** Returns the worker nodes that a service's specification assigns it to. */
 export const desiredPlacement = (
@@ -146,7 +146,7 @@ export function planRoll(request: RollRequest): RollPlan {
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape }),
     budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
-    definition: definitionForDomain(service, spec, request.domain),
+    definition: qualifiedRoutingDefinition(service, spec, request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
     ...rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old }),
@@ -164,7 +164,11 @@ export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: nu
   resolveInstanceCount(wanted ?? count, count);
 
 /** Returns a service's routing definition with full host names. Its own name is omitted, as that is always routed. */
-export function definitionForDomain(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {
+export function qualifiedRoutingDefinition(
+  service: string,
+  spec: ServiceSpec,
+  domain: string,
+): ServiceDefinition {
   const definition = serviceDefinitionOf(spec, servicePodSettingsOf(spec));
   const others = definition.publicNames.filter((name) => name !== service);
   return { ...definition, publicNames: others.map((name) => `${name}.${domain}`) };
@@ -216,7 +220,7 @@ function assertEnoughWorkers(
   workers: readonly WorkerNode[],
   count: number,
 ): void {
-  const eligible = eligibleWorkers(workers, group).length;
+  const eligible = workerNodesInGroup(workers, group).length;
   const path = `${service}.${eligible === 0 && group !== undefined ? 'scheduling_group' : 'num_instances'}`;
   const refuse = (given: unknown, expected: string): never => {
     throw new InvalidInput(`service "${service}"`, [{ path, value: given, expected }]);
@@ -262,7 +266,7 @@ function assertAllowedMounts(
 function assertAllowedImages(
   service: string,
   { containers }: ServiceSpec,
-  rules: ImageRules | undefined,
+  rules: ContainerImagePolicy | undefined,
 ): void {
   const { from, digests = false } = rules ?? {};
   const issues = containers.flatMap(({ image }, at) => {

@@ -2,8 +2,8 @@ import { SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { authorityStep } from '../../zone/steps/access-steps.ts';
 import type { ManifestEntry, ZoneManifest } from '../../zone/state/manifest.ts';
-import type { ImageRules } from '../../zone/spec/image-rules.ts';
-import { runsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
+import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
+import { nodeAcceptsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
 import { placeOnRemainingWorkers, type WorkerNode } from './placement.ts';
 import { emptyServicesRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
 import { isEqualJson } from '../../hash.ts';
@@ -23,7 +23,7 @@ export interface ZoneState {
   /** The TCP ports of borders that are open to the internet. */
   readonly publicPorts: readonly number[];
   /** The container images that the zone allows. */
-  readonly images?: ImageRules;
+  readonly images?: ContainerImagePolicy;
   /** Host paths that services may mount in addition to the standard ones. */
   readonly hostVolumes?: readonly string[];
   /** True if the zone has the CA that signs service credentials. Zones of earlier releases lack it. */
@@ -62,7 +62,7 @@ export const recordedServiceSpecs = ({ recorded }: Pick<ZoneState, 'recorded'>):
   Object.fromEntries(Object.entries(recorded).map(([service, { spec }]) => [service, spec]));
 
 /** The services that lost a worker node, with the replacement nodes that were chosen when it was cordoned. */
-export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
+export const servicesWithReplacedNodes = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
   Object.fromEntries(
     Object.entries(recorded).flatMap(([service, { placement, ...one }]) => {
       const next = placement && placeOnRemainingWorkers(service, placement, workers);
@@ -74,7 +74,7 @@ export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['reco
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   if (kind !== 'node-admission' || ref === undefined) return [];
   const { instanceId, labels } = plan as PlanOf<'node-admission'>;
-  if (!runsPods(labels)) return [];
+  if (!nodeAcceptsPods(labels)) return [];
   const availabilityZone = labels['topology.kubernetes.io/zone'] ?? '';
   return [
     {

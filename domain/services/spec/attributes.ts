@@ -58,7 +58,7 @@ const resources = z.strictObject({
 /** The uid of the Unix user `nobody`, which owns no files. */
 export const NOBODY_UID = 65_534;
 
-export const container = z.strictObject({
+export const containerSchema = z.strictObject({
   name: patternSchema(
     /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
     'lower-case letters, digits and dashes, at most 63, e.g. "app"',
@@ -143,7 +143,7 @@ export const publicEndpoint = z.strictObject({
   }),
 });
 
-export const health = z.strictObject({
+export const healthCheckSpecSchema = z.strictObject({
   type: z.enum(['http', 'tcp']).optional().meta({
     description:
       '"http" sends a GET request; "tcp" opens a connection. Default: http if "path" is set, otherwise tcp.',
@@ -163,6 +163,6 @@ export const health = z.strictObject({
   }),
 });
 
-export type Container = z.output<typeof container>;
-export type HealthCheckSpec = z.output<typeof health>;
+export type Container = z.output<typeof containerSchema>;
+export type HealthCheckSpec = z.output<typeof healthCheckSpecSchema>;
 export type PublicEndpoint = z.output<typeof publicEndpoint>;

@@ -15,7 +15,7 @@ const keyUsage = z.enum(['client', 'server', 'both']);
 export const EXTRA_SAN_PATTERN =
   /^(?=.{1,200}$)(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-export const credential = z.strictObject({
+export const credentialSchema = z.strictObject({
   name: patternSchema(
     /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/,
     'a name for these credentials, usually the name of the service',
@@ -49,7 +49,7 @@ export const credential = z.strictObject({
       "Issue a client certificate for the zone's discovery etcd instead, for locks, elections and small data below /coordination/<service>/. Default: false.",
   }),
 });
-export type Credential = z.output<typeof credential>;
+export type Credential = z.output<typeof credentialSchema>;
 
 /** The directory of service credentials on a node. */
 export const NODE_CREDENTIALS_DIR = '/var/lib/zonewright/credentials';
@@ -66,13 +66,13 @@ export const credentialsFolder = (service: string, credentials: readonly Credent
   `${NODE_CREDENTIALS_DIR}/${service}/${digestOf(credentials)}`;
 
 /** Returns the subdirectory for one uid. Each uid gets its own copy, as only the owner can read a private key. */
-export const userFolder = (folder: string, user: number): string => `${folder}/user-${user}`;
+export const credentialsFolderForUid = (folder: string, user: number): string => `${folder}/user-${user}`;
 
 /** The pod annotation that tells the node's agent which certificates to request. */
 export const CREDENTIALS_ANNOTATION = 'zonewright.dev/credentials';
 export const credentialsAnnotationSchema = z.object({
   service: z.string().regex(SERVICE_NAME),
-  credentials: z.array(credential).min(1),
+  credentials: z.array(credentialSchema).min(1),
   /** The uids that the containers run as, or `SYSTEMD_UNIT_UID` for a systemd unit. */
   users: z.array(z.number().int().min(SYSTEMD_UNIT_UID)),
 });

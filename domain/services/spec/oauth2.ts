@@ -44,10 +44,10 @@ interface SecretSources {
 }
 
 /** All secret files that a service's containers get, including those of its OAuth 2.0 clients. */
-export const allSecrets = ({ secrets = [], oauth2_clients: clients = [] }: SecretSources): Secret[] => [
-  ...secrets,
-  ...clients.flatMap(clientSecrets),
-];
+export const serviceAndOAuth2Secrets = ({
+  secrets = [],
+  oauth2_clients: clients = [],
+}: SecretSources): Secret[] => [...secrets, ...clients.flatMap(clientSecrets)];
 
 /** The client metadata for dynamic registration: https://www.rfc-editor.org/rfc/rfc7591#section-2 */
 export function oauth2ClientMetadata(zone: string, service: string, client: OAuth2Client) {

@@ -3,14 +3,14 @@
  * `service_credentials`. https://docs.airshipit.org/promenade/configuration/pki-catalog.html
  */
 import { z } from 'zod';
-import { credential, EXTRA_SAN_PATTERN } from './credentials.ts';
+import { credentialSchema, EXTRA_SAN_PATTERN } from './credentials.ts';
 
 export const PKI_CATALOG_SCHEMA = 'promenade/PKICatalog/v1';
 
 const names = z.array(z.string()).default([]);
 const description = z.string().optional();
 const certificate = z.strictObject({
-  document_name: credential.shape.name,
+  document_name: credentialSchema.shape.name,
   description,
   common_name: z.string({ error: 'a name' }),
   hosts: names,
@@ -34,7 +34,7 @@ export interface ConvertedCertificate {
   /** A description of what replaces the catalog entry in a zone. */
   readonly becomes: string;
   /** The entry to add to `service_credentials` of the service that used it. */
-  readonly credential?: z.input<typeof credential>;
+  readonly credential?: z.input<typeof credentialSchema>;
   /** The names and groups of the original that the replacement lacks. */
   readonly without: readonly string[];
 }

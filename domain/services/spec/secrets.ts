@@ -44,7 +44,10 @@ const details = z.strictObject({
   }),
 });
 
-export const secret = z.union([secretName.transform((name) => details.parse({ name })), details]);
+export const serviceSecretSchema = z.union([
+  secretName.transform((name) => details.parse({ name })),
+  details,
+]);
 export type Secret = z.output<typeof details>;
 
 /** The mount point of secrets in containers. */

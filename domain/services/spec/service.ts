@@ -6,10 +6,10 @@ import { z } from 'zod';
 import { DEFAULT_DRAIN_SECONDS } from '../../discovery/values.ts';
 import { schedulingGroupNameSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { ALL_WORKERS_GROUP } from '../plan/placement.ts';
-import { container, health, monitoringEndpoint, publicEndpoint } from './attributes.ts';
-import { credential } from './credentials.ts';
+import { containerSchema, healthCheckSpecSchema, monitoringEndpoint, publicEndpoint } from './attributes.ts';
+import { credentialSchema } from './credentials.ts';
 import { oauth2Client } from './oauth2.ts';
-import { secret } from './secrets.ts';
+import { serviceSecretSchema } from './secrets.ts';
 import { MAX_INSTANCES, instanceCountOrZeroSchema, strategySchema } from './strategy.ts';
 
 const isCount = (value: unknown): boolean =>
@@ -52,11 +52,11 @@ export const serviceSchema = z.strictObject({
     description:
       'Never run two instances on one node. num_instances then cannot exceed the number of worker nodes. Default: false.',
   }),
-  service_credentials: z.array(credential).default([]).meta({
+  service_credentials: z.array(credentialSchema).default([]).meta({
     description:
       "TLS certificates from the zone's services CA, for mutual TLS between services. Keys are generated on each node, and certificates are renewed automatically. Default: none.",
   }),
-  secrets: z.array(secret).optional().meta({
+  secrets: z.array(serviceSecretSchema).optional().meta({
     description:
       'Secrets to mount as files in /run/secrets. Each entry is a name, or a map with "name". Default: none.',
   }),
@@ -72,11 +72,11 @@ export const serviceSchema = z.strictObject({
     description:
       'The names under which borders publish the service. All must have the same port and scheme. Default: not published.',
   }),
-  containers: z.array(container).default([]).meta({
+  containers: z.array(containerSchema).default([]).meta({
     description:
       'The containers of each instance. They run in one pod and share its address. Default: none, and the service runs as the systemd unit <service>@.service from the machine image.',
   }),
-  health: health.optional().meta({
+  health: healthCheckSpecSchema.optional().meta({
     description:
       'The readiness check that an instance must pass to get traffic. Default: a TCP connection to the routed port.',
   }),

@@ -1,10 +1,10 @@
 import { findClaimConflicts, withoutConflictingClaims, type RoutingClaims } from '../../discovery/claims.ts';
 import { parseMountTarget } from './attributes.ts';
 import { CREDENTIALS_MOUNT_PATH, EXTRA_SAN_PATTERN, credentialCertificateKinds } from './credentials.ts';
-import { allSecrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
+import { serviceAndOAuth2Secrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
 import { SECRETS_MOUNT_PATH, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
-import { workerPortIn } from '../kubernetes/shape.ts';
+import { serviceHostPort } from '../kubernetes/shape.ts';
 import { gateAddressProblem } from './strategy.ts';
 import { unitPort } from '../kubernetes/unit.ts';
 import { containerValueProblems } from './values.ts';
@@ -199,7 +199,7 @@ interface SecretsAndVolumes {
 /** Finds duplicate secret names, and secret paths that overlap another mount. */
 function secretErrors(spec: SecretsAndVolumes) {
   const { secrets = [], oauth2_clients: clients = [], containers } = spec;
-  const names = allSecrets(spec).map(({ name }) => name);
+  const names = serviceAndOAuth2Secrets(spec).map(({ name }) => name);
   if (names.length === 0) return [];
   const volumes = containers.flatMap((one, at) =>
     Object.entries(one.volumes).map(([source, target]) => ({
@@ -251,7 +251,7 @@ export function claimConflictErrors(services: Readonly<Record<string, ServiceSpe
   return Object.entries(services).flatMap(([service, spec]) => {
     const { public_endpoints: all } = spec;
     const published = all.find(({ scheme }) => scheme === 'tcp');
-    const workerPort = workerPortIn(spec);
+    const workerPort = serviceHostPort(spec);
     const wanted = { publicNames: all.map(({ name }) => name), hostPort: published?.port, workerPort };
     const rivals = [service, ...claimsOf(wanted)].flatMap((claim) => [
       holders.get(claim) ?? '',

@@ -3,7 +3,7 @@
  * exactly as written, so values for which that is impossible are refused.
  */
 import { parseMountTarget, type Container } from './attributes.ts';
-import { expandedSequences } from './expansion.ts';
+import { sequencesKubeletExpands } from './expansion.ts';
 import type { ServiceSpec } from './service.ts';
 import { splitShellWords, splitShellWordsLeniently } from './shell-words.ts';
 
@@ -15,7 +15,7 @@ interface Problem {
 /** Linux's MAX_ARG_STRLEN, less the final NUL: the longest argument or `NAME=value` that a program can start with. */
 const MAX_BYTES = 131_071;
 
-export const argumentsOf = ({ args = [] }: Pick<Container, 'args'>): readonly string[] =>
+export const containerArgs = ({ args = [] }: Pick<Container, 'args'>): readonly string[] =>
   typeof args === 'string' ? splitShellWordsLeniently(args) : args;
 
 /** Finds values that could not reach a container unchanged. Stored services are not checked. */
@@ -79,7 +79,7 @@ export function containerValueLines({ containers }: ServiceSpec): string[] {
   const quoted = (text: string): string => JSON.stringify(text);
   return containers.flatMap((container) => {
     const { name, environment = {}, volumes } = container;
-    const args = argumentsOf(container);
+    const args = containerArgs(container);
     const line = (label: string, text: string): string =>
       `${label.padEnd(10)} ${containers.length > 1 ? `${name}: ` : ''}${text}`;
     return [
@@ -102,7 +102,7 @@ const sorted = (values: Readonly<Record<string, string>>): [string, string][] =>
 /** One note for each container that refers to a variable as a Kubernetes manifest would. */
 export function variableReferenceNotes({ containers }: ServiceSpec): string[] {
   return containers.flatMap((container) => {
-    const sequences = expandedSequences(argumentsOf(container), container.environment);
+    const sequences = sequencesKubeletExpands(containerArgs(container), container.environment);
     const [reference] = sequences.filter((sequence) => sequence.startsWith('$('));
     if (reference === undefined) return [];
     return [
@@ -115,7 +115,7 @@ export function variableReferenceNotes({ containers }: ServiceSpec): string[] {
 export const hasValuesAlteredByOldReleases = ({ containers }: ServiceSpec): boolean =>
   containers.some(
     (container) =>
-      expandedSequences(argumentsOf(container), container.environment).length > 0 ||
+      sequencesKubeletExpands(containerArgs(container), container.environment).length > 0 ||
       (typeof container.args === 'string' && /\\|[^\S \t\n]/.test(container.args)) ||
       Object.values(container.volumes).some((target) => target.endsWith(':ro')),
   );

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { definitionSchema } from '../../discovery/values.ts';
 import { placementSchema } from '../../resources/service-placement.ts';
-import { credential, type Credential } from '../spec/credentials.ts';
-import { allSecrets } from '../spec/oauth2.ts';
+import { credentialSchema, type Credential } from '../spec/credentials.ts';
+import { serviceAndOAuth2Secrets } from '../spec/oauth2.ts';
 import { isEqualJson } from '../../hash.ts';
-import { secret, type Secret } from '../spec/secrets.ts';
+import { serviceSecretSchema, type Secret } from '../spec/secrets.ts';
 import { serviceSchema } from '../spec/service.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
 import { declareStoredFormat } from '../../store/formats.ts';
@@ -40,8 +40,8 @@ const recordedSchema = z.object({
   /** The running generations, oldest first. There are two during a roll, or after an incomplete one. */
   generations: z.array(generationSchema),
   /** The credentials of older generations, whose instances may still be rescheduled or rolled back to. */
-  formerCredentials: z.array(z.array(credential)).optional(),
-  formerSecrets: z.array(secret).optional(),
+  formerCredentials: z.array(z.array(credentialSchema)).optional(),
+  formerSecrets: z.array(serviceSecretSchema).optional(),
   operation: z.string(),
   at: z.iso.datetime(),
 });
@@ -61,7 +61,7 @@ export const secretsOf = ({
   spec,
   formerSecrets = [],
 }: Pick<RecordedService, 'spec' | 'formerSecrets'>): Secret[] =>
-  [...allSecrets(spec), ...formerSecrets].filter(
+  [...serviceAndOAuth2Secrets(spec), ...formerSecrets].filter(
     ({ name, version }, at, all) =>
       all.findIndex((other) => other.name === name && other.version === version) === at,
   );
@@ -75,7 +75,9 @@ export const servicesRecordSchema = z.object({
   updatedAt: z.iso.datetime(),
   services: z.record(z.string(), recordedSchema),
 });
-declareStoredFormat(servicesRecordSchema, { userInput: [serviceSchema, credential, secret] });
+declareStoredFormat(servicesRecordSchema, {
+  userInput: [serviceSchema, credentialSchema, serviceSecretSchema],
+});
 export type ServicesRecord = z.output<typeof servicesRecordSchema>;
 
 export const servicesRecordKey = (zone: string, storePrefix = ''): string =>

@@ -96,7 +96,7 @@ function differences(actual: readonly string[], expected: readonly string[]): st
 /** The zone numbers that an AWS account hosts. Two accounts can split an environment into odd and even numbers. */
 export type AccountZoneNumbers = 'odd' | 'even' | readonly number[];
 
-export const hostedZoneNumbers = (hosted: AccountZoneNumbers | undefined): number[] =>
+export const zoneNumbersOfAccount = (hosted: AccountZoneNumbers | undefined): number[] =>
   Array.from({ length: MAX_ZONES }, (_, index) => index).filter((index) => {
     if (hosted === undefined) return true;
     return typeof hosted === 'string' ? index % 2 === (hosted === 'odd' ? 1 : 0) : hosted.includes(index);

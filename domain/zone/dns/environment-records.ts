@@ -65,7 +65,7 @@ export const zoneOfRecord = (environment: string, { weighted, values }: TrafficR
   weighted?.identifier ?? zoneOfBorder(environment, values);
 
 /** Returns the zone that gets most traffic from the environment's wildcard record, and each zone's weight if split. */
-export function wildcardTargets(
+export function zonesBehindWildcardRecord(
   environment: string,
   all: readonly TrafficRecord[],
 ): { readonly promoted?: string; readonly shares?: Readonly<Record<string, number>> } {

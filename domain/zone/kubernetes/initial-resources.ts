@@ -115,7 +115,7 @@ const workload = z.looseObject({ template: z.looseObject({ spec: z.looseObject({
  * Sets `hostNetwork` on a workload that calls AWS, so that its pods can reach the node's AWS credentials. The EBS
  * driver's chart has no Helm value for this.
  */
-export function withHostNetworkForRole(
+export function withHostNetworkForAwsAccess(
   object: KubernetesObject,
   role: CloudRole | undefined,
 ): KubernetesObject {

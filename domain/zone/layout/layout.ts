@@ -6,7 +6,7 @@ import { groupLabels, NO_PODS_LABEL } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
-import { HOST_PLACEHOLDERS, type Host } from '../../hosts.ts';
+import { EXTERNAL_HOST_PLACEHOLDERS, type ExternalHost } from '../../hosts.ts';
 
 /**
  * Default root volume sizes in GiB. The volume also holds etcd data on directors, and container images on worker nodes.
@@ -32,7 +32,7 @@ export interface MachinePlan extends InstanceOptions {
   /** Set for a worker node with a data volume, which outlives the instance. */
   readonly dataVolume?: Volume;
   /** Set for a worker node outside EC2. `subnet` and `rootVolume` do not apply to it. */
-  readonly host?: Host;
+  readonly host?: ExternalHost;
   readonly subnet: SubnetName;
   readonly availabilityZone: string;
   readonly privateIp: string;
@@ -131,7 +131,7 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
 }
 
 /** Plans a worker node outside EC2. It gets its name and pod CIDR from its number (`slot`), and is in no node pool. */
-export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan {
+export function planExternalHost(spec: ZoneSpec, slot: number, host: ExternalHost): MachinePlan {
   const { name, role, subnet } = placeMachine(spec, 'worker', slot);
   const machine = {
     name,
@@ -139,7 +139,7 @@ export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan
     slot,
     subnet,
     rootVolume: {},
-    ...HOST_PLACEHOLDERS,
+    ...EXTERNAL_HOST_PLACEHOLDERS,
     privateIp: host.address,
     host,
   };

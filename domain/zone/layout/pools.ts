@@ -6,7 +6,7 @@ import { placeMachine } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
-import { runsPods, groupLabels } from '../spec/node-labels.ts';
+import { nodeAcceptsPods, groupLabels } from '../spec/node-labels.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/replace.ts';
 import { isExternalHostId } from '../../hosts.ts';
 
@@ -37,7 +37,7 @@ export function compareWorkersWithPools(next: ZoneManifest): {
   // Labels distinguish pools of the same instance type, so prefer the pool with the most labels.
   const mostLabelsFirst = (pools: readonly number[]) =>
     pools.toSorted((a, b) => labelsIn(next, b).length - labelsIn(next, a).length);
-  const others = workerNames(next).filter(
+  const others = workerNodeNames(next).filter(
     (machine) =>
       !isExternalHostId(instanceIdOfMachine(next, machine)) &&
       !take(machine, mostLabelsFirst(matchingPools(machine))),
@@ -67,7 +67,7 @@ export function hasPoolLabels(next: ZoneManifest, machine: string, pool: number)
   return labelsIn(next, pool).every(([key, value]) => has[key] === value);
 }
 
-export const workerNames = (manifest: ZoneManifest): string[] =>
+export const workerNodeNames = (manifest: ZoneManifest): string[] =>
   machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'worker');
 
 /** Whether a machine's image, type, volumes and options match the spec. Ignores labels, which change in place. */
@@ -78,7 +78,7 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
   const { role = 'worker', slot = 0 } = parseMachineName(machine) ?? {};
   const wanted = placeMachine(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
-  if (runsPods(labels) !== runsPods(nodeLabelsInManifest(machine, next.made))) return false;
+  if (nodeAcceptsPods(labels) !== nodeAcceptsPods(nodeLabelsInManifest(machine, next.made))) return false;
   return (
     (role !== 'worker' || dataVolumeMatchesPool(next, machine, pool)) &&
     isEqualJson(
@@ -100,7 +100,7 @@ export const instanceIdOfMachine = ({ made }: ZoneManifest, machine: string): st
   resourceRefsByStep(made).get(instanceStep(machine))?.id;
 
 /** The instance id of each worker node that has one, by machine name. */
-export const workerInstances = ({ made }: ZoneManifest): Record<string, string> =>
+export const workerNodeInstanceIds = ({ made }: ZoneManifest): Record<string, string> =>
   Object.fromEntries(
     made.flatMap(({ step, ref }) => {
       const machine = /^machines\/(worker-\d+)\/instance$/.exec(step)?.[1];

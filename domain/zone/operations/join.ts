@@ -1,6 +1,6 @@
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import type { Host } from '../../hosts.ts';
+import type { ExternalHost } from '../../hosts.ts';
 import { machineKeys } from '../../machine-config.ts';
 import { cidrContains, parseCidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
@@ -11,7 +11,7 @@ import { chooseWorkerPool, chooseMachineSlot } from './join-slot.ts';
 import { inheritLabels } from './label.ts';
 import {
   zoneLayoutWithMachines,
-  placeHost,
+  planExternalHost,
   placeMachine,
   type MachinePlan,
   type ZoneLayout,
@@ -42,7 +42,7 @@ export interface JoinRequest {
   /** Index of the node pool in `spec.workers`. Required if the zone has several pools. */
   readonly pool?: number | undefined;
   /** Set if the machine is outside EC2. */
-  readonly host?: Host | undefined;
+  readonly host?: ExternalHost | undefined;
   /** Labels of the worker node that is being replaced. The new node inherits those that users set. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
@@ -88,7 +88,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   const { role, host } = request;
   const slot = chooseMachineSlot(about, role, request.machine);
   const placed = host
-    ? placeHost(spec, slot, host)
+    ? planExternalHost(spec, slot, host)
     : placeMachine(spec, role, slot, role === 'worker' ? chooseWorkerPool(about, request.pool) : 0);
   const machine =
     request.labels === undefined
@@ -206,7 +206,7 @@ function asHost(
 function mustAcceptHost(
   { zone, spec: { hosts }, made }: ZoneManifest,
   role: string,
-  { address }: Host,
+  { address }: ExternalHost,
 ): void {
   if (hosts === undefined || role !== 'worker')
     throw new ZonewrightError(

@@ -6,7 +6,7 @@ import { assertZoneActive, type ZoneManifest } from '../state/manifest.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 import {
   toTrafficRecord,
-  wildcardTargets,
+  zonesBehindWildcardRecord,
   zoneOfRecord,
   type TrafficRecord,
   type Route53RecordSet,
@@ -84,7 +84,7 @@ export function planPromotion(
     .flatMap((set) => toTrafficRecord(set, environment, zone) ?? []);
   const wildcard = before.filter(({ name }) => name === moving[0]);
   const isOther = (record: TrafficRecord) => zoneOfRecord(environment, record) !== zone;
-  const { promoted: from } = wildcardTargets(
+  const { promoted: from } = zonesBehindWildcardRecord(
     environment,
     wildcard.some(isOther) ? wildcard.filter(isOther) : wildcard,
   );

@@ -5,7 +5,7 @@ import type { PlanOf } from '../../resources/index.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { placeMachine } from '../layout/layout.ts';
 import { machineSelector, parseMachineName } from '../layout/machine-names.ts';
-import { runsPods } from '../spec/node-labels.ts';
+import { nodeAcceptsPods } from '../spec/node-labels.ts';
 import { selectEntries, zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { nodeAdmissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
@@ -119,7 +119,7 @@ function poolOf(
   parts: readonly ManifestEntry[],
 ): number | undefined {
   const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
-  const hasPods = runsPods(nodeLabelsInManifest(machine, parts));
+  const hasPods = nodeAcceptsPods(nodeLabelsInManifest(machine, parts));
   const pools = [...manifest.spec.workers.entries()].filter(([at]) =>
     dataVolumeMatchesPool(manifest, machine, at),
   );

@@ -7,7 +7,12 @@ import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { initialZoneLayout } from '../layout/layout.ts';
 import { machineSelector, machineStepPrefix } from '../layout/machine-names.ts';
-import { compareWorkersWithPools, hasPoolLabels, instanceIdOfMachine, workerNames } from '../layout/pools.ts';
+import {
+  compareWorkersWithPools,
+  hasPoolLabels,
+  instanceIdOfMachine,
+  workerNodeNames,
+} from '../layout/pools.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
 import { groupLabels } from '../spec/node-labels.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
@@ -93,7 +98,7 @@ function surge(
     ...pairUp(next, leaving.slice(0, both), lacking.slice(0, both)),
     ...leaving.slice(both).map((old) => ({ old })),
   ];
-  let free = freeWorkerNames(next.spec, workerNames(next));
+  let free = freeWorkerNames(next.spec, workerNodeNames(next));
   const joined: string[] = [];
   return pairs.map(({ old, pool }): PlannedMachineChange => {
     const wanted = old === undefined ? free[0] : chooseReplacementName(next.spec, old, free);
@@ -153,7 +158,7 @@ function planRelabelling(
   spec: ZoneSpec,
 ): { readonly labels: LabelPlan[]; readonly then: ZoneManifest } {
   const { pools } = compareWorkersWithPools(manifest);
-  const labels = workerNames(manifest).flatMap((machine) => {
+  const labels = workerNodeNames(manifest).flatMap((machine) => {
     const has = nodeLabelsInManifest(
       machine,
       manifest.made.filter(({ ref }) => ref),

@@ -5,7 +5,7 @@ import type { Kind } from '../../resources/index.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
 
 /** A zone that has no manifest, identified by the values of its AWS tags. */
-export interface LostZone {
+export interface ZoneWithoutManifest {
   readonly zone: string;
   readonly environment: string;
 }
@@ -37,7 +37,7 @@ export const planWipe = (zone: string, found: readonly TaggedResource[]): WipePl
 /**
  * @throws {ZonewrightError} `Conflict` if the zone still has a manifest, or the environment's DNS records point at it
  */
-export function mustBeWipeable(
+export function assertZoneWipeable(
   zone: string,
   manifest: Pick<ZoneManifest, 'state'> | undefined,
   record: EnvironmentRecord | undefined,

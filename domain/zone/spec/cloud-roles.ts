@@ -3,7 +3,7 @@
  * that they created and tagged, never the zone's own.
  */
 import { partitionOf } from '../../aws/partitions.ts';
-import { volumeKeyStatement } from '../../aws/volume-keys.ts';
+import { ebsKmsPolicyStatement } from '../../aws/volume-keys.ts';
 
 interface Statement {
   readonly Effect: 'Allow';
@@ -100,7 +100,7 @@ export function controllerPolicyStatements(
     allow(ec2('CreateTags'), { Null: { 'ec2:CreateAction': ['false'] } }),
     allow(elb('AddTags'), { Null: { 'elasticloadbalancing:CreateAction': ['false'] } }),
     ...(roles.includes('cloud-controller') ? [serviceLinkedRole(region, accountId)] : []),
-    ...(roles.includes('ebs-csi') ? [volumeKeyStatement({ region })] : []),
+    ...(roles.includes('ebs-csi') ? [ebsKmsPolicyStatement({ region })] : []),
   ];
 }
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 
 /** The `containerImages` section of the zone file. */
-export const imageRules = z
+export const containerImagePolicySchema = z
   .strictObject({
     from: z
       .array(
@@ -24,4 +24,4 @@ export const imageRules = z
   })
   .prefault({})
   .meta({ description: 'Restricts the container images that services may use. Default: no restrictions.' });
-export type ImageRules = z.output<typeof imageRules>;
+export type ContainerImagePolicy = z.output<typeof containerImagePolicySchema>;

@@ -25,4 +25,4 @@ export const placedServicesInLabels = (labels: Labels): string[] => namesBelow(S
  * Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there.
  */
 export const NO_PODS_LABEL = 'zonewright.dev/no-pods';
-export const runsPods = (labels: Labels = {}): boolean => !(NO_PODS_LABEL in labels);
+export const nodeAcceptsPods = (labels: Labels = {}): boolean => !(NO_PODS_LABEL in labels);

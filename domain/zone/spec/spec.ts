@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { hostsSchema } from '../../hosts.ts';
+import { externalHostsSectionSchema } from '../../hosts.ts';
 import { cidrsOverlap, parseCidr } from '../../network/cidr.ts';
 import { REFINE_EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
 import { REGION_PATTERN } from '../../aws/partitions.ts';
@@ -25,7 +25,7 @@ import {
 } from './fields.ts';
 import { hostPathSchema } from './host-paths.ts';
 import { httpsSchema } from './https.ts';
-import { imageRules } from './image-rules.ts';
+import { containerImagePolicySchema } from './image-rules.ts';
 import { initialResourcesSchema } from '../kubernetes/initial-resources.ts';
 import {
   apiAccessSchema,
@@ -204,12 +204,12 @@ const fields = z.strictObject({
   director: directorSectionSchema,
   api: apiAccessSchema,
   workers: workerPoolsSchema,
-  hosts: hostsSchema,
+  hosts: externalHostsSectionSchema,
   selfReplace: selfReplaceSchema,
   dns,
   https: httpsSchema,
   signIn: signInSchema,
-  containerImages: imageRules,
+  containerImages: containerImagePolicySchema,
   hostVolumes: z.array(hostPathSchema).optional().meta({
     description:
       'Additional directories on worker nodes that services may mount, including with ":rw". A service that can write to files that root reads can take over the node. Default: none.',

@@ -21,7 +21,7 @@ export const minorVersionOf = (version: string): number => Number(version.split(
  * Returns the "expected" text of a validation error if an image's Kubernetes minor version differs from the zone
  * file's. Returns `undefined` if they match or the image's version is unknown.
  */
-export const kubernetesMismatch = (
+export const kubernetesVersionMismatch = (
   imageVersion: string | undefined,
   specVersion: string,
 ): string | undefined =>

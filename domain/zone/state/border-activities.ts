@@ -56,7 +56,7 @@ export const isOlderRelease = (release: string, than: string): boolean =>
  * Returns the sorted activity names that a border of this release serves. An unknown newer release gets the latest
  * list.
  */
-export function borderActivities(release: string): string[] {
+export function activitiesServedByBorder(release: string): string[] {
   const served = new Set<string>();
   for (const change of CHANGES.filter((each) => !isOlderRelease(release, each.release))) {
     for (const name of change.added) served.add(name);

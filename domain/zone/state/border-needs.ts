@@ -9,7 +9,7 @@ import { parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneManifest } from './manifest.ts';
 import { oldestPossibleBorderReleases, type MachineRelease } from './releases.ts';
 
-export interface BorderNeeds {
+export interface BorderRequirements {
   /** The activities that the border must serve, not counting those that every release has. */
   readonly activities?: readonly string[];
   /** Activities that the operation tries, and skips if the border lacks them. */
@@ -37,10 +37,12 @@ const ROLLING = [
  * What replacing a border needs: no required activities, because replacement is how old borders get upgraded.
  * `cluster.watch` is only called where it has already succeeded, and `restored.*` run on the new border.
  */
-const REPLACING_BORDER: BorderNeeds = { optional: ['cluster.watch', 'restored.add', 'restored.forget'] };
+const REPLACING_BORDER: BorderRequirements = {
+  optional: ['cluster.watch', 'restored.add', 'restored.forget'],
+};
 
 /** What each operation requires of a zone's borders. An operation that is not listed works with every release. */
-export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>> = {
+export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderRequirements>>> = {
   // `resources.*` are optional: the plan uses them only if the border's image serves them.
   CreateZone: {
     fenced: true,
@@ -76,16 +78,19 @@ export interface OperationOnMachine {
   readonly machine?: string | undefined;
 }
 
-export function borderNeeds({ type, machine = '' }: OperationOnMachine): BorderNeeds {
+export function borderRequirementsOf({ type, machine = '' }: OperationOnMachine): BorderRequirements {
   if (type === 'NodeReplace' && parseMachineName(machine)?.role === 'border') return REPLACING_BORDER;
-  return BORDER_NEEDS[type] ?? {};
+  return BORDER_REQUIREMENTS[type] ?? {};
 }
 
 /** Returns the CLI command that upgrades a zone's borders to this release. */
 export const migrateCommand = (zone: string): string => `zonewright migrate ${zone}`;
 
 /** Returns why a border is too old for an operation's requirements, or `undefined` if it meets them. */
-function shortcoming(border: MachineRelease, { activities = [], fenced }: BorderNeeds): string | undefined {
+function shortcoming(
+  border: MachineRelease,
+  { activities = [], fenced }: BorderRequirements,
+): string | undefined {
   const missing = activities.filter((name) => border.activities?.includes(name) !== true);
   if (missing.length > 0) {
     const more = missing.length > 3 ? ` and ${missing.length - 3} more` : '';
@@ -98,7 +103,7 @@ function shortcoming(border: MachineRelease, { activities = [], fenced }: Border
 
 /** The operations on an existing zone that this border is too old for. */
 export function operationsUnsupportedByBorder(border: MachineRelease): string[] {
-  return Object.entries(BORDER_NEEDS).flatMap(([type, needs]) =>
+  return Object.entries(BORDER_REQUIREMENTS).flatMap(([type, needs]) =>
     type === 'CreateZone' || shortcoming(border, needs) === undefined ? [] : [type],
   );
 }
@@ -110,13 +115,13 @@ export function operationsUnsupportedByBorder(border: MachineRelease): string[] 
  * @param readBorders looks up the borders' releases in AWS. It is called only if the manifest is inconclusive.
  * @throws {ZonewrightError} `Conflict`, naming the command that upgrades the borders
  */
-export async function mustHaveCapableBorders(
+export async function assertBordersCanRunOperation(
   manifest: Pick<ZoneManifest, 'zone' | 'made'>,
   operation: OperationOnMachine,
   readBorders: () => Promise<readonly MachineRelease[]>,
 ): Promise<void> {
   const { zone } = manifest;
-  const needs = borderNeeds(operation);
+  const needs = borderRequirementsOf(operation);
   if (oldestPossibleBorderReleases(manifest).every((border) => shortcoming(border, needs) === undefined))
     return;
   for (const border of await readBorders()) {

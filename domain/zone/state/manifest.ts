@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
 import { dependenciesOf } from '../../plan.ts';
-import { kinds, IN_ZONE_KINDS, type Kind } from '../../resources/index.ts';
+import { kinds, KINDS_HANDLED_ON_BORDER, type Kind } from '../../resources/index.ts';
 import { ownerSchema } from '../../resources/resource.ts';
 import { declareStoredFormat } from '../../store/formats.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
@@ -226,5 +226,5 @@ export const isDeletedImplicitly = ({
   readonly step: string;
 }): boolean =>
   kind === 'route' ||
-  (IN_ZONE_KINDS as readonly Kind[]).includes(kind) ||
+  (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind) ||
   /^machines\/[^/]+\/names$/.test(step);

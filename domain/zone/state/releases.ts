@@ -8,7 +8,7 @@ import { machineKeys, machineSoftwareSchema, type MachineSoftware } from '../../
 import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { readStored } from '../../store/formats.ts';
-import { borderActivities } from './border-activities.ts';
+import { activitiesServedByBorder } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.ts';
@@ -34,7 +34,7 @@ export interface MachineRelease {
   readonly activities: readonly string[] | null;
 }
 
-export interface ReleaseSources {
+export interface MachineReleaseLookups {
   /** Returns the tags of the given images, keyed by image id. Deregistered images are left out. */
   readonly imageTags: (ids: readonly string[]) => Promise<ReadonlyMap<string, Tags>>;
   /** The text of an object in the zone store, or `undefined` if there is none. */
@@ -46,7 +46,7 @@ export interface ReleaseSources {
  * image of another account). Older releases are inferred: 0.2.0 tagged only the list of agents, and 0.1.0 not even
  * that.
  */
-export function imageRelease(tags: Tags): string | undefined {
+export function zonewrightVersionOfImage(tags: Tags): string | undefined {
   if (tags[RELEASE_TAG] !== undefined) return tags[RELEASE_TAG];
   if (tags[AGENTS_TAG] !== undefined) return '0.2.0';
   return tags[BAKE_TAG] === undefined ? undefined : '0.1.0';
@@ -54,7 +54,7 @@ export function imageRelease(tags: Tags): string | undefined {
 
 /** Returns the "expected" text of a validation error if an image is too old to read the current `machine.json`. */
 export function outdatedImageProblem(imageId: string, tags: Tags): string | undefined {
-  if (imageRelease(tags) !== '0.1.0') return undefined;
+  if (zonewrightVersionOfImage(tags) !== '0.1.0') return undefined;
   return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
 }
 
@@ -83,7 +83,7 @@ export function imagesToLaunch(plan: unknown): string[] {
 /** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
 export async function findMachineReleases(
   manifest: Pick<ZoneManifest, 'made'>,
-  sources: ReleaseSources,
+  sources: MachineReleaseLookups,
   role?: string,
 ): Promise<MachineRelease[]> {
   const machines = listedMachines(manifest).filter((machine) => role === undefined || machine.role === role);
@@ -105,7 +105,7 @@ export function oldestPossibleBorderReleases(manifest: Pick<ZoneManifest, 'made'
     .filter(({ role }) => role === 'border')
     .map(({ machine, role, imageId, instance }) => {
       const release = releaseInManifest(instance);
-      const activities = borderActivities(release);
+      const activities = activitiesServedByBorder(release);
       return { machine, role, imageId, release, source: 'manifest', agents: null, activities };
     });
 }
@@ -133,10 +133,10 @@ function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
 async function releaseOf(
   listed: ListedMachine,
   tags: Tags,
-  sources: ReleaseSources,
+  sources: MachineReleaseLookups,
 ): Promise<MachineRelease> {
   const { machine, role, imageId } = listed;
-  const tagged = imageRelease(tags);
+  const tagged = zonewrightVersionOfImage(tags);
   // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large
   // zone.
   const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
@@ -149,7 +149,7 @@ async function releaseOf(
     release,
     source: report ? 'report' : tagged ? 'image' : 'manifest',
     agents: report?.agents ?? tags[AGENTS_TAG]?.split(' ').filter((name) => runsOn(role, name)) ?? null,
-    activities: role === 'border' ? (report?.activities ?? borderActivities(release)) : null,
+    activities: role === 'border' ? (report?.activities ?? activitiesServedByBorder(release)) : null,
   };
 }
 
@@ -177,7 +177,7 @@ const reportSchema = z.object({ software: machineSoftwareSchema });
 /** Reads a machine's report of its installed software from the zone store. A malformed report is treated as missing. */
 async function readReport(
   { certificates }: ListedMachine,
-  sources: ReleaseSources,
+  sources: MachineReleaseLookups,
 ): Promise<MachineSoftware | undefined> {
   const plan = certificates?.plan as Partial<PlanOf<'machine-certificates'>> | undefined;
   if (plan?.bucket === undefined) return undefined;

@@ -61,7 +61,10 @@ export function directorsOf(manifest: ZoneManifest): Director[] {
 /**
  * Returns one key per instance already known to be down or impaired, so that the next EC2 poll reports only changes.
  */
-export const knownProblemKeys = ({ off, impaired = [] }: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
+export const unhealthyInstanceKeys = ({
+  off,
+  impaired = [],
+}: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
   [...off.map(({ instanceId }) => instanceId), ...impaired.map((id) => `?${id}`)].toSorted();
 
 /**

@@ -1,14 +1,20 @@
 import { parseEcrImageName, ECR_PULL_ACTIONS } from '../../aws/ecr.ts';
 import { backupsPrefix } from '../../etcd/backup.ts';
-import { HOST_ID, hostKeys } from '../../hosts.ts';
+import { EXTERNAL_HOST_ID_FORMAT, externalHostStoreKeys } from '../../hosts.ts';
 import { fenceKey } from '../../lock/fence.ts';
 import { machineKeys } from '../../machine-config.ts';
 import { partitionOf } from '../../aws/partitions.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
-import { output, type OutputReference, type Planned, type PlannedStep, type StepName } from '../../plan.ts';
+import {
+  output,
+  type OutputReference,
+  type WithOutputReferences,
+  type PlannedStep,
+  type StepName,
+} from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { storeKeyStatement } from '../../store/keys.ts';
+import { storeKmsPolicyStatement } from '../../store/keys.ts';
 import { controllerPolicyStatements } from '../spec/cloud-roles.ts';
 import { httpsFolder } from '../spec/https.ts';
 import { renderedResourcesKey } from '../kubernetes/initial-resources.ts';
@@ -47,7 +53,7 @@ export const iamSteps = (layout: ZoneLayout): PlannedStep[] =>
           roleName: name,
           statements: [
             ownPrefix(layout),
-            storeKeyStatement({ region: layout.spec.region, bucket: layout.facts.bucket }),
+            storeKmsPolicyStatement({ region: layout.spec.region, bucket: layout.facts.bucket }),
             ...(STATEMENTS_BY_ROLE[role]?.(layout) ?? []),
           ],
         },
@@ -221,7 +227,10 @@ function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements
   ];
 }
 
-export type PlannedPolicyStatements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;
+export type PlannedPolicyStatements = Extract<
+  WithOutputReferences<PlanOf<'role'>>['statements'],
+  readonly unknown[]
+>;
 
 /**
  * Lets a border relay zone store requests for hosts outside EC2. It can read but not write their join invitations, and
@@ -233,8 +242,8 @@ function relayAccess(
 ): PlannedPolicyStatements {
   if (spec.hosts === undefined) return [];
   const arn = (key: string) => `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${key}`;
-  const anyHost = HOST_ID.prefix + '?'.repeat(HOST_ID.digits);
-  const { invitation, claim } = hostKeys(zone, anyHost);
+  const anyHost = EXTERNAL_HOST_ID_FORMAT.prefix + '?'.repeat(EXTERNAL_HOST_ID_FORMAT.digits);
+  const { invitation, claim } = externalHostStoreKeys(zone, anyHost);
   const prefixes = {
     ...workerRoleId,
     format: arn(`${machineKeys(`{}:${anyHost}`, facts.storePrefix).prefix}*`),

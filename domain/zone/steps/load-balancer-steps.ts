@@ -10,7 +10,7 @@ import {
   securityGroupRulesStep,
   securityGroupStep,
   tcpRule,
-  ANYWHERE,
+  ANY_IPV4_PEER,
   type LoadBalancedRole,
   type PlannedSecurityGroupRule,
   type SecurityGroupRuleSet,
@@ -64,10 +64,13 @@ const targetsOf = (layout: ZoneLayout, role: LoadBalancedRole) =>
 const apiClients = ({ spec }: ZoneLayout): PlannedSecurityGroupRule[] =>
   [...new Set(spec.api?.from)].map((cidr) => tcpRule(API_PORT, { cidr }, 'API server, from outside'));
 
-export const balancerRules = (layout: ZoneLayout, role: LoadBalancedRole): SecurityGroupRuleSet => ({
+export const balancerSecurityGroupRules = (
+  layout: ZoneLayout,
+  role: LoadBalancedRole,
+): SecurityGroupRuleSet => ({
   ingress:
     role === 'border'
-      ? balancerPorts(layout, role).map((port) => tcpRule(port, ANYWHERE, 'public'))
+      ? balancerPorts(layout, role).map((port) => tcpRule(port, ANY_IPV4_PEER, 'public'))
       : apiClients(layout),
   egress: balancerPorts(layout, role).map((port) => tcpRule(port, securityGroupPeer(role), 'targets')),
 });

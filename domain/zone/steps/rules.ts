@@ -1,9 +1,11 @@
 /** Helpers for writing security group rules. */
-import { output, type Planned, type StepName } from '../../plan.ts';
+import { output, type WithOutputReferences, type StepName } from '../../plan.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import type { PlanOf } from '../../resources/index.ts';
 
-export type PlannedSecurityGroupRule = Planned<PlanOf<'security-group-rules'>>['ingress'][number];
+export type PlannedSecurityGroupRule = WithOutputReferences<
+  PlanOf<'security-group-rules'>
+>['ingress'][number];
 export type SecurityGroupPeer = PlannedSecurityGroupRule['peer'];
 
 export interface SecurityGroupRuleSet {
@@ -20,7 +22,7 @@ export const securityGroupStep = (role: SecurityGroupOwner): StepName<'security-
 export const securityGroupRulesStep = (role: SecurityGroupOwner): StepName<'security-group-rules'> =>
   `network/security-group-rules-${role}`;
 
-export const ANYWHERE: SecurityGroupPeer = { cidr: '0.0.0.0/0' };
+export const ANY_IPV4_PEER: SecurityGroupPeer = { cidr: '0.0.0.0/0' };
 export const securityGroupPeer = (role: SecurityGroupOwner): SecurityGroupPeer => ({
   securityGroupId: output(securityGroupStep(role)),
 });

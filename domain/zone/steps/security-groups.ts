@@ -8,7 +8,7 @@ import {
   API_PORT as API,
   externalApiRules,
   loadBalancedRoles,
-  balancerRules,
+  balancerSecurityGroupRules,
 } from './load-balancer-steps.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 import { VPC_STEP } from './network-steps.ts';
@@ -20,7 +20,7 @@ import {
   securityGroupStep,
   tcpRule,
   udpRule,
-  ANYWHERE,
+  ANY_IPV4_PEER,
   type SecurityGroupOwner,
   type SecurityGroupPeer,
   type PlannedSecurityGroupRule,
@@ -38,7 +38,7 @@ const SSH = 22;
 export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
   ...MACHINE_ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
   ...loadBalancedRoles(layout).flatMap((role) =>
-    groupSteps(layout, `${role}-balancer`, balancerRules(layout, role)),
+    groupSteps(layout, `${role}-balancer`, balancerSecurityGroupRules(layout, role)),
   ),
 ];
 
@@ -56,16 +56,16 @@ const allowsSsh = ({ spec }: ZoneLayout): boolean => spec.border.sshFrom.length 
  * filter the VPC's resolver: https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html
  */
 const COMMON: readonly PlannedSecurityGroupRule[] = [
-  tcpRule(443, ANYWHERE, 'AWS and downloads'),
-  tcpRule(80, ANYWHERE, 'AWS and downloads without TLS'),
-  udpRule(123, ANYWHERE, 'time'),
+  tcpRule(443, ANY_IPV4_PEER, 'AWS and downloads'),
+  tcpRule(80, ANY_IPV4_PEER, 'AWS and downloads without TLS'),
+  udpRule(123, ANY_IPV4_PEER, 'time'),
 ];
 
 function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
   const { spec } = layout;
   return {
     ingress: [
-      ...[...new Set(spec.border.publicPorts)].map((port) => tcpRule(port, ANYWHERE, 'public')),
+      ...[...new Set(spec.border.publicPorts)].map((port) => tcpRule(port, ANY_IPV4_PEER, 'public')),
       ...[...new Set(spec.border.sshFrom)].map((cidr) => tcpRule(SSH, { cidr }, 'ssh')),
       ...(['director', 'worker'] as const).flatMap((role) => dnsRules(securityGroupPeer(role))),
       ...dnsRules(pods(layout)),
@@ -106,7 +106,7 @@ function customPortEgress({ spec, facts }: ZoneLayout): PlannedSecurityGroupRule
     [Number(facts.temporal.address.split(':').at(-1)), 'Temporal'],
   ]);
   return [...asked].flatMap(([port, what]) =>
-    [80, 443].includes(port) ? [] : [tcpRule(port, ANYWHERE, what)],
+    [80, 443].includes(port) ? [] : [tcpRule(port, ANY_IPV4_PEER, what)],
   );
 }
 

@@ -13,7 +13,7 @@ interface Balancer {
   readonly activeAt: number;
 }
 
-export class Balancers {
+export class SimulatedLoadBalancers {
   readonly #world: SimulatedAccount;
   readonly #start: StartBalancer;
   /** Keyed by load balancer ARN. */

@@ -8,13 +8,13 @@ import { userDataOf } from '../rules/instance-attributes.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 
 /** The data that a real machine would read from the instance metadata service. */
-export interface HollowInstance {
+export interface UnbootedInstance {
   readonly privateIp: string;
   readonly userData: string;
   readonly credentials: RoleCredentials | undefined;
 }
 
-export const createHollowControl = (world: SimulatedAccount, metadata: MetadataSource) => ({
+export const createUnbootedInstanceApi = (world: SimulatedAccount, metadata: MetadataSource) => ({
   /** Makes new instances of this type hollow (listed by EC2, but never booted). Undefined turns that off. */
   choose(instanceType: string | undefined): void {
     world.instances.hollowType = instanceType;
@@ -24,16 +24,16 @@ export const createHollowControl = (world: SimulatedAccount, metadata: MetadataS
     world.instances.all
       .filter((one) => one.isHollow && one.state === 'running' && !one.isCutOff)
       .map(({ id }) => id),
-  instance: async (id: string): Promise<HollowInstance> => ({
+  instance: async (id: string): Promise<UnbootedInstance> => ({
     privateIp: requireInstance(world, id).privateIp,
     userData: Buffer.from((await userDataOf(world, id)) ?? []).toString(),
     credentials: await metadata.credentials(id),
   }),
 });
-export type HollowControl = ReturnType<typeof createHollowControl>;
+export type UnbootedInstanceApi = ReturnType<typeof createUnbootedInstanceApi>;
 
 /** Whether a call affects only hollow (never booted) instances, in which case the network needs no update. */
-export function affectsOnlyHollowInstances(
+export function affectsOnlyUnbootedInstances(
   { instances }: SimulatedAccount,
   params: URLSearchParams,
 ): boolean {

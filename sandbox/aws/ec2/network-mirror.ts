@@ -5,20 +5,20 @@ import { xmlItems } from '../proxy/xml.ts';
 import type { InstanceRecord } from './instance-record.ts';
 import {
   buildNetworkModel,
-  NETWORK_SOURCES,
+  NETWORK_DESCRIBE_CALLS,
   type NonInstanceInterfaces,
   type NatGatewayState,
   type NetworkRecords,
-  type NetworkSource,
+  type NetworkResponseField,
 } from './network-records.ts';
 
 /** Matches the mutating EC2 actions that never affect the network. */
 const UNRELATED = /Tags$|Image|Snapshot|Volume|KeyPair|LaunchTemplate|^AllocateAddress$|^RebootInstances$/;
 
-const ALL = Object.keys(NETWORK_SOURCES) as NetworkSource[];
+const ALL = Object.keys(NETWORK_DESCRIBE_CALLS) as NetworkResponseField[];
 
 /** The resource sets that each call can change. Calls not listed here reload all sets, which is slower. */
-const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly NetworkSource[]]> = [
+const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly NetworkResponseField[]]> = [
   [/SecurityGroup/, ['securityGroupInfo']],
   [/NetworkAcl/, ['networkAclSet']],
   [/InternetGateway$/, ['internetGatewaySet', 'routeTableSet']],
@@ -58,16 +58,16 @@ export class NetworkMirror {
   }
 
   /** Reloads the given resource sets and applies the resulting model to the network. */
-  async apply(changed: readonly NetworkSource[] = ALL): Promise<void> {
+  async apply(changed: readonly NetworkResponseField[] = ALL): Promise<void> {
     const machines = this.#instances().filter(({ isHollow, state }) => !isHollow && state !== 'terminated');
     const ids = machines.map(({ id }, at) => [`InstanceId.${at + 1}`, id] as const);
-    const read = async (source: NetworkSource): Promise<void> => {
+    const read = async (source: NetworkResponseField): Promise<void> => {
       // Without ids, the emulator returns only the first 100 instances ever launched.
       const only = source === 'reservationSet' ? ids : undefined;
       const found =
         only?.length === 0
           ? {}
-          : await this.#emulator.ec2(NETWORK_SOURCES[source], Object.fromEntries(only ?? []));
+          : await this.#emulator.ec2(NETWORK_DESCRIBE_CALLS[source], Object.fromEntries(only ?? []));
       this.#records[source] = xmlItems(found, source);
     };
     await Promise.all(changed.map(read));

@@ -13,7 +13,7 @@ import type {
 import { xmlItems, xmlTextOrEmpty, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 /** The EC2 data that the network model is built from: each response field and the call that returns it. */
-export const NETWORK_SOURCES = {
+export const NETWORK_DESCRIBE_CALLS = {
   vpcSet: 'DescribeVpcs',
   internetGatewaySet: 'DescribeInternetGateways',
   subnetSet: 'DescribeSubnets',
@@ -25,10 +25,10 @@ export const NETWORK_SOURCES = {
   networkAclSet: 'DescribeNetworkAcls',
 } as const;
 
-export type NetworkSource = keyof typeof NETWORK_SOURCES;
+export type NetworkResponseField = keyof typeof NETWORK_DESCRIBE_CALLS;
 
 /** The items from the latest response to each Describe call, keyed by response field. */
-export type NetworkRecords = Partial<Record<NetworkSource, XmlObject[]>>;
+export type NetworkRecords = Partial<Record<NetworkResponseField, XmlObject[]>>;
 
 export interface NatGatewayState {
   /** Address in the gateway's subnet. The address that the emulator chose might be outside the subnet. */
@@ -37,7 +37,7 @@ export interface NatGatewayState {
 }
 
 /** Returns the public address that an instance was assigned at launch. */
-export type PublicIpOf = (instanceId: string) => string | undefined;
+export type PublicIpLookup = (instanceId: string) => string | undefined;
 
 /** Interface owners that are not instances (load balancers and non-EC2 hosts), by interface id. */
 export type NonInstanceInterfaces = Map<
@@ -48,7 +48,7 @@ export type NonInstanceInterfaces = Map<
 export function buildNetworkModel(
   records: Readonly<NetworkRecords>,
   natOf: (id: string) => NatGatewayState | undefined,
-  publicIpOf: PublicIpOf,
+  publicIpOf: PublicIpLookup,
   guests: NonInstanceInterfaces,
 ): NetworkModel {
   const {
@@ -118,7 +118,7 @@ function subnetModel(subnet: XmlObject, tables: readonly XmlObject[]): SubnetMod
 function interfaceModel(
   each: XmlObject,
   hopLimits: ReadonlyMap<string, number>,
-  publicIpOf: PublicIpOf,
+  publicIpOf: PublicIpLookup,
   guests: NonInstanceInterfaces,
 ): InterfaceModel[] {
   const guest = guests.get(xmlTextOrEmpty(each, 'networkInterfaceId'));

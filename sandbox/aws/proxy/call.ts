@@ -56,14 +56,14 @@ export type NextHandler = (call: AwsCall) => Promise<AwsResponse>;
  * Middleware that adds an AWS behaviour that the emulator lacks. Before calling `next`, a rule may reject, rewrite or
  * handle the call. Afterwards, it may rewrite the response and update the proxy's state.
  */
-export interface ProxyRule {
+export interface AwsEmulation {
   readonly name: string;
   /** The API actions that the rule handles, such as `ec2:RunInstances`. A trailing `*` is a wildcard. */
   readonly actions: readonly string[];
   apply(call: AwsCall, next: NextHandler): Promise<AwsResponse>;
 }
 
-export function ruleApplies(rule: ProxyRule, call: AwsCall): boolean {
+export function emulationHandlesCall(rule: AwsEmulation, call: AwsCall): boolean {
   const name = `${call.service}:${call.action}`;
   return rule.actions.some((each) =>
     each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name,

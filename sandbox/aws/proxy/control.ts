@@ -1,7 +1,7 @@
 /** The proxy's control API at `/_sandbox/…`: call log, inventory, faults and health. It rejects other hosts. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { z, ZodError } from 'zod';
-import type { HollowControl } from '../ec2/hollow.ts';
+import type { UnbootedInstanceApi } from '../ec2/hollow.ts';
 import { nonEc2HostSchema } from '../ec2/hosts.ts';
 import type { CallLog } from './call-log.ts';
 import { faultSchema, type Faults } from './faults.ts';
@@ -9,7 +9,7 @@ import { readMessageBody } from './forwarding.ts';
 import type { InventoryItem } from './inventory.ts';
 import type { Quotas } from './profiles.ts';
 
-export interface ControlDependencies {
+export interface ProxyControlApiDependencies {
   readonly log: CallLog;
   readonly faults: Faults;
   readonly inventory: () => Promise<InventoryItem[]>;
@@ -23,7 +23,7 @@ export interface ControlDependencies {
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
   readonly bootHost: (host: z.output<typeof nonEc2HostSchema>) => Promise<{ readonly id: string }>;
   readonly removeHosts: () => Promise<void>;
-  readonly hollow: HollowControl;
+  readonly hollow: UnbootedInstanceApi;
   /** The account's service quotas. */
   readonly quotas: Quotas;
 }
@@ -38,7 +38,7 @@ const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
 
 const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
 
-type Handler = (parts: ControlDependencies, request: IncomingMessage, url: URL) => unknown;
+type Handler = (parts: ProxyControlApiDependencies, request: IncomingMessage, url: URL) => unknown;
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
   'GET /_sandbox/health': async ({ health }) => {
@@ -83,7 +83,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 };
 
 export async function handleControlRequest(
-  parts: ControlDependencies,
+  parts: ProxyControlApiDependencies,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {

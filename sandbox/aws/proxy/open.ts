@@ -4,7 +4,7 @@ import pLimit from 'p-limit';
 import type { StartBalancer } from '../../balancer/model.ts';
 import type { Machines, MetadataSource } from '../../machines/model.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
-import { createHollowControl } from '../ec2/hollow.ts';
+import { createUnbootedInstanceApi } from '../ec2/hollow.ts';
 import { bootNonEc2Host, removeNonEc2Hosts } from '../ec2/hosts.ts';
 import { ImageStore, type StoredImage } from '../ec2/images.ts';
 import { Instances } from '../ec2/instances.ts';
@@ -14,15 +14,15 @@ import { NetworkMirror } from '../ec2/network-mirror.ts';
 import { Authorizer } from '../iam/access.ts';
 import { Identities } from '../iam/identity.ts';
 import { Route53 } from '../route53/service.ts';
-import { cloudFormationRule } from '../rules/cloudformation.ts';
+import { cloudFormationEmulation } from '../rules/cloudformation.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
-import { createProxyRules } from '../rules/index.ts';
-import { policySimulationRule } from '../rules/simulations.ts';
+import { createAwsEmulations } from '../rules/index.ts';
+import { iamPolicySimulatorEmulation } from '../rules/simulations.ts';
 import { S3Server } from '../s3/server.ts';
 import { BucketSettings } from '../s3/settings.ts';
 import { CallLog } from './call-log.ts';
-import type { ProxyRule } from './call.ts';
-import { handleControlRequest, type ControlDependencies } from './control.ts';
+import type { AwsEmulation } from './call.ts';
+import { handleControlRequest, type ProxyControlApiDependencies } from './control.ts';
 import { Emulator } from './emulator.ts';
 import { Faults } from './faults.ts';
 import { listAllResources } from './inventory.ts';
@@ -45,7 +45,7 @@ export interface AwsProxyOptions {
   readonly startBalancer: StartBalancer;
   readonly profile: AwsProfile;
   /** An extra proxy rule that wraps all others, so it sees responses exactly as clients receive them. */
-  readonly watch?: ProxyRule;
+  readonly watch?: AwsEmulation;
   /** Includes request parameters in the call log. */
   readonly logsParameters?: boolean;
 }
@@ -80,7 +80,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
   const access = new Authorizer({ ...world, unseenMs: world.delays.policyMs });
   const metadata = new ProxyMetadataSource(world);
   let register = (_domain: string): Promise<void> => Promise.resolve();
-  const controlParts: ControlDependencies = {
+  const controlParts: ProxyControlApiDependencies = {
     log,
     faults,
     computer: addresses.computer,
@@ -89,7 +89,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
     bootHost: (host) => bootNonEc2Host(world, home, host),
-    hollow: createHollowControl(world, metadata),
+    hollow: createUnbootedInstanceApi(world, metadata),
     removeHosts: () => removeNonEc2Hosts(world),
     registerDomain: (domain: string) => register(domain),
   };
@@ -102,9 +102,9 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
     log,
     rules: [
       options.watch ?? [],
-      policySimulationRule(world, access),
-      cloudFormationRule({ region, credentials: options.admin }),
-      createProxyRules(world),
+      iamPolicySimulatorEmulation(world, access),
+      cloudFormationEmulation({ region, credentials: options.admin }),
+      createAwsEmulations(world),
     ].flat(),
     s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
     control: (request, response) => handleControlRequest(controlParts, request, response),

@@ -1,14 +1,14 @@
 /** The proxy's HTTP server. Authenticates and authorizes each request, runs the rules, responds and logs the call. */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { affectsOnlyHollowInstances } from '../ec2/hollow.ts';
+import { affectsOnlyUnbootedInstances } from '../ec2/hollow.ts';
 import type { Authorizer } from '../iam/access.ts';
 import type { Identities } from '../iam/identity.ts';
 import { parseSignature, sha256 } from '../iam/signature.ts';
 import { handleS3Request, type S3ProxyDependencies } from '../s3/proxy.ts';
 import { redactedParameters, type CallLog } from './call-log.ts';
 import {
-  ruleApplies,
+  emulationHandlesCall,
   AwsError,
   throwIfDryRun,
   isReadOnlyAction,
@@ -16,7 +16,7 @@ import {
   type AwsCall,
   type CallerIdentity,
   type NextHandler,
-  type ProxyRule,
+  type AwsEmulation,
 } from './call.ts';
 import { runWithFaults } from './fault-injection.ts';
 import type { Faults } from './faults.ts';
@@ -43,7 +43,7 @@ export interface AwsProxyDependencies {
   readonly stale: StaleReads;
   readonly log: CallLog;
   readonly s3: S3ProxyDependencies;
-  readonly rules: readonly ProxyRule[];
+  readonly rules: readonly AwsEmulation[];
   /** Handles requests to the sandbox's control API, under `/_sandbox/`. */
   readonly control: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 }
@@ -173,19 +173,21 @@ export class AwsProxyServer {
     await access.authorise(call);
     throwIfDryRun(call);
     const inner = this.#chain(call);
-    const chain: NextHandler = ruleApplies(stale, call) ? (passed) => stale.apply(passed, inner) : inner;
+    const chain: NextHandler = emulationHandlesCall(stale, call)
+      ? (passed) => stale.apply(passed, inner)
+      : inner;
     if (isReadOnlyAction(call.action)) return chain(call);
     if (call.service === 'iam') return access.change(call.params.get('RoleName'), () => chain(call));
     if (call.service !== 'ec2') return chain(call);
     const syncNetwork = async () =>
-      affectsOnlyHollowInstances(world, call.params) || world.mirror.syncAfter(call.action);
+      affectsOnlyUnbootedInstances(world, call.params) || world.mirror.syncAfter(call.action);
     return world.ec2Lock(() => chain(call).finally(syncNetwork));
   }
 
   #chain(call: AwsCall): NextHandler {
     const { world, rules } = this.#parts;
     return rules
-      .filter((rule) => ruleApplies(rule, call))
+      .filter((rule) => emulationHandlesCall(rule, call))
       .reduceRight<NextHandler>(
         (next, rule) => (passed) => rule.apply(passed, next),
         (passed) => world.emulator.forward(passed),

@@ -4,7 +4,7 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/Welcome.html
  */
 import type { SandboxAddresses } from '../../network/model.ts';
-import type { AwsResponse, AwsCall, NextHandler, ProxyRule } from '../proxy/call.ts';
+import type { AwsResponse, AwsCall, NextHandler, AwsEmulation } from '../proxy/call.ts';
 import {
   requireHealthCheck,
   createHealthCheck,
@@ -23,7 +23,7 @@ type Handler = (store: Route53Store, request: Route53Request) => AwsResponse;
 /** Actions that change the data served by the name servers. */
 const CHANGES = new Set(['CreateHostedZone', 'DeleteHostedZone', 'ChangeResourceRecordSets']);
 
-export class Route53 implements ProxyRule {
+export class Route53 implements AwsEmulation {
   readonly name = 'route53';
   readonly actions = ['route53:*'];
   readonly store: Route53Store;

@@ -8,7 +8,7 @@ import {
   isSuccessResponse,
   type AwsResponse,
   type AwsCall,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import { ec2ResourceKindOfId } from '../proxy/kinds.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
@@ -32,7 +32,7 @@ interface Remembered {
   readonly answer: AwsResponse;
 }
 
-export function clientTokensRule(world: SimulatedAccount): ProxyRule {
+export function clientTokenEmulation(world: SimulatedAccount): AwsEmulation {
   const remembered = new Map<string, Remembered>();
   return {
     name: 'client-tokens',

@@ -5,7 +5,7 @@
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
  */
 import { randomUUID } from 'node:crypto';
-import { AwsError, structListParam, type AwsCall, type ProxyRule } from '../proxy/call.ts';
+import { AwsError, structListParam, type AwsCall, type AwsEmulation } from '../proxy/call.ts';
 import { STACK_RESOURCES, type CreatedStackResource, type StackConnection } from './stack-resources.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
@@ -26,7 +26,7 @@ interface Stack {
 
 type Account = Omit<StackConnection, 'endpoint'>;
 
-export function cloudFormationRule(account: Account): ProxyRule {
+export function cloudFormationEmulation(account: Account): AwsEmulation {
   const service = new CloudFormation(account);
   return {
     name: 'cloudformation',

@@ -2,11 +2,11 @@
  * Returns the machine's console output.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html
  */
-import { ec2Response, type ProxyRule } from '../proxy/call.ts';
+import { ec2Response, type AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function consoleOutputRule(world: SimulatedAccount): ProxyRule {
+export function consoleOutputEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'console-output',
     actions: ['ec2:GetConsoleOutput'],

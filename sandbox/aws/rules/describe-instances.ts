@@ -12,7 +12,7 @@ import {
   setDescribeFilters,
   type AwsCall,
   type DescribeFilter,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems } from '../proxy/xml.ts';
@@ -33,7 +33,7 @@ const LIVE_ONLY_FILTERS = /^(vpc-id|subnet-id|private-ip-address|network-interfa
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
 const UNREACHABLE = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
 
-export function describeInstancesRule(world: SimulatedAccount): ProxyRule {
+export function describeInstancesEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'describe-instances',
     actions: ['ec2:DescribeInstances', 'ec2:DescribeInstanceStatus'],

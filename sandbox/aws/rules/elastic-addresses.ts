@@ -11,7 +11,7 @@ import {
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
@@ -38,7 +38,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function elasticAddressesRule(world: SimulatedAccount): ProxyRule {
+export function elasticIpEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'elastic-addresses',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),

@@ -13,13 +13,13 @@ import {
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import { ec2ResourceKindOfId } from '../proxy/kinds.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, type XmlObject } from '../proxy/xml.ts';
 
-export function imageTagsRule(world: SimulatedAccount): ProxyRule {
+export function amiTagEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'image-tags',
     actions: ['ec2:CreateTags', 'ec2:DeleteTags', 'ec2:DescribeTags'],

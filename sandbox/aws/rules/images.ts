@@ -20,7 +20,7 @@ import {
   structListParam,
   type AwsResponse,
   type AwsCall,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
@@ -38,7 +38,7 @@ const HANDLERS: Readonly<
   ModifyImageAttribute: modifyImageAttribute,
 };
 
-export function imagesRule(world: SimulatedAccount): ProxyRule {
+export function amiEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'images',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),

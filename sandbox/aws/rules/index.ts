@@ -1,59 +1,59 @@
 /** Lists the AWS API proxy's rules (middleware), outermost first. Responses pass through them in reverse. */
-import type { ProxyRule } from '../proxy/call.ts';
+import type { AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
-import { clientTokensRule } from './client-tokens.ts';
-import { consoleOutputRule } from './console-output.ts';
-import { defaultVolumeKeyRule } from './default-volume-key.ts';
-import { dependenciesRule } from './dependencies.ts';
-import { detachedRolesRule } from './detached-roles.ts';
-import { describeInstancesRule } from './describe-instances.ts';
-import { elasticAddressesRule } from './elastic-addresses.ts';
-import { stsRule } from './sts.ts';
-import { imageTagsRule } from './image-tags.ts';
-import { imagesRule } from './images.ts';
-import { instanceAttributesRule } from './instance-attributes.ts';
-import { instanceProfilesRule } from './instance-profiles.ts';
-import { instanceStatesRule } from './instance-states.ts';
-import { loadBalancersRule } from './load-balancers.ts';
-import { natGatewaysRule } from './nat-gateways.ts';
-import { networkInterfacesRule } from './network-interfaces.ts';
-import { offeringsRule } from './offerings.ts';
-import { quotasRule } from './quotas.ts';
-import { requestRatesRule } from './request-rates.ts';
-import { runInstancesRule } from './run-instances.ts';
-import { serviceQuotasRule } from './service-quotas.ts';
-import { securityGroupsRule } from './security-group-rules.ts';
-import { snapshotsRule } from './snapshots.ts';
-import { subnetsRule } from './subnets.ts';
-import { volumesRule } from './volumes.ts';
-import { vpcEndpointsRule } from './vpc-endpoints.ts';
+import { clientTokenEmulation } from './client-tokens.ts';
+import { consoleOutputEmulation } from './console-output.ts';
+import { defaultEbsKeyEmulation } from './default-volume-key.ts';
+import { dependencyViolationEmulation } from './dependencies.ts';
+import { detachedIamRoleEmulation } from './detached-roles.ts';
+import { describeInstancesEmulation } from './describe-instances.ts';
+import { elasticIpEmulation } from './elastic-addresses.ts';
+import { stsEmulation } from './sts.ts';
+import { amiTagEmulation } from './image-tags.ts';
+import { amiEmulation } from './images.ts';
+import { instanceAttributeEmulation } from './instance-attributes.ts';
+import { instanceProfileEmulation } from './instance-profiles.ts';
+import { instanceStateEmulation } from './instance-states.ts';
+import { loadBalancerEmulation } from './load-balancers.ts';
+import { natGatewayEmulation } from './nat-gateways.ts';
+import { networkInterfaceEmulation } from './network-interfaces.ts';
+import { instanceTypeOfferingEmulation } from './offerings.ts';
+import { quotaEnforcementEmulation } from './quotas.ts';
+import { apiThrottlingEmulation } from './request-rates.ts';
+import { runInstancesEmulation } from './run-instances.ts';
+import { serviceQuotasApiEmulation } from './service-quotas.ts';
+import { securityGroupEmulation } from './security-group-rules.ts';
+import { ebsSnapshotEmulation } from './snapshots.ts';
+import { subnetEmulation } from './subnets.ts';
+import { ebsVolumeEmulation } from './volumes.ts';
+import { vpcEndpointEmulation } from './vpc-endpoints.ts';
 
-export const createProxyRules = (world: SimulatedAccount): ProxyRule[] => [
-  requestRatesRule(world),
-  stsRule(world),
-  detachedRolesRule(world),
-  offeringsRule(world),
-  quotasRule(world),
-  serviceQuotasRule(world),
+export const createAwsEmulations = (world: SimulatedAccount): AwsEmulation[] => [
+  apiThrottlingEmulation(world),
+  stsEmulation(world),
+  detachedIamRoleEmulation(world),
+  instanceTypeOfferingEmulation(world),
+  quotaEnforcementEmulation(world),
+  serviceQuotasApiEmulation(world),
   world.route53,
-  clientTokensRule(world),
-  instanceProfilesRule(world),
-  runInstancesRule(world),
-  describeInstancesRule(world),
-  instanceStatesRule(world),
-  instanceAttributesRule(world),
-  consoleOutputRule(world),
-  imagesRule(world),
-  snapshotsRule(world),
-  imageTagsRule(world),
-  natGatewaysRule(world),
-  loadBalancersRule(world),
-  elasticAddressesRule(world),
-  networkInterfacesRule(world),
-  dependenciesRule(world),
-  securityGroupsRule(world),
-  subnetsRule(world),
-  vpcEndpointsRule(world),
-  volumesRule(world),
-  defaultVolumeKeyRule(),
+  clientTokenEmulation(world),
+  instanceProfileEmulation(world),
+  runInstancesEmulation(world),
+  describeInstancesEmulation(world),
+  instanceStateEmulation(world),
+  instanceAttributeEmulation(world),
+  consoleOutputEmulation(world),
+  amiEmulation(world),
+  ebsSnapshotEmulation(world),
+  amiTagEmulation(world),
+  natGatewayEmulation(world),
+  loadBalancerEmulation(world),
+  elasticIpEmulation(world),
+  networkInterfaceEmulation(world),
+  dependencyViolationEmulation(world),
+  securityGroupEmulation(world),
+  subnetEmulation(world),
+  vpcEndpointEmulation(world),
+  ebsVolumeEmulation(world),
+  defaultEbsKeyEmulation(),
 ];

@@ -2,12 +2,12 @@
  * Keeps instance attributes in sync with their copies on the primary network interface and in the proxy's record.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyInstanceAttribute.html
  */
-import { AwsError, ec2Response, listParam, type ProxyRule } from '../proxy/call.ts';
+import { AwsError, ec2Response, listParam, type AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function instanceAttributesRule(world: SimulatedAccount): ProxyRule {
+export function instanceAttributeEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'instance-attributes',
     actions: ['ec2:ModifyInstanceAttribute', 'ec2:DescribeInstanceAttribute'],

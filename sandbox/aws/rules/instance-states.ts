@@ -4,7 +4,7 @@
  */
 import type { InstanceRecord, InstanceState } from '../ec2/instance-record.ts';
 import { instanceStateXml } from '../ec2/instance-view.ts';
-import { AwsError, ec2Response, listParam, type AwsCall, type ProxyRule } from '../proxy/call.ts';
+import { AwsError, ec2Response, listParam, type AwsCall, type AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
@@ -50,7 +50,7 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
   },
 };
 
-export function instanceStatesRule(world: SimulatedAccount): ProxyRule {
+export function instanceStateEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'instance-states',
     actions: Object.keys(TRANSITIONS).map((action) => `ec2:${action}`),

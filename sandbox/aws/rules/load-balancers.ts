@@ -2,7 +2,7 @@
  * Network load balancers that forward real connections, with a provisioning delay, health checks and target draining.
  * https://docs.aws.amazon.com/elasticloadbalancing/latest/APIReference/API_CreateLoadBalancer.html
  */
-import { Balancers } from '../ec2/balancers.ts';
+import { SimulatedLoadBalancers } from '../ec2/balancers.ts';
 import {
   AwsError,
   isReadOnlyAction,
@@ -11,14 +11,14 @@ import {
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlTextOrEmpty, xmlChild } from '../proxy/xml.ts';
 import { missingInternetGatewayFailure } from './nat-gateways.ts';
 
-export function loadBalancersRule(world: SimulatedAccount): ProxyRule {
-  const balancers = new Balancers(world, world.startBalancer);
+export function loadBalancerEmulation(world: SimulatedAccount): AwsEmulation {
+  const balancers = new SimulatedLoadBalancers(world, world.startBalancer);
   return {
     name: 'load-balancers',
     actions: ['elasticloadbalancing:*', 'ec2:DescribeAddresses'],
@@ -47,7 +47,7 @@ export function loadBalancersRule(world: SimulatedAccount): ProxyRule {
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Address.html
  */
 function withManagedAddresses(
-  balancers: Balancers,
+  balancers: SimulatedLoadBalancers,
   { params, identity }: AwsCall,
   answer: AwsResponse,
 ): AwsResponse {
@@ -65,7 +65,7 @@ const resultOf = ({ action }: AwsCall, { document }: AwsResponse) =>
 
 async function change(
   world: SimulatedAccount,
-  balancers: Balancers,
+  balancers: SimulatedLoadBalancers,
   call: AwsCall,
   next: NextHandler,
 ): Promise<AwsResponse> {
@@ -86,7 +86,7 @@ async function change(
 
 async function create(
   world: SimulatedAccount,
-  balancers: Balancers,
+  balancers: SimulatedLoadBalancers,
   call: AwsCall,
   next: NextHandler,
 ): Promise<AwsResponse> {

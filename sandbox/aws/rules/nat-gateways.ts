@@ -13,7 +13,7 @@ import {
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
@@ -21,7 +21,7 @@ import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 /** AWS shows a deleted gateway for about an hour. */
 const DELETED_SEEN_MS = 60 * 60_000;
 
-export function natGatewaysRule(world: SimulatedAccount): ProxyRule {
+export function natGatewayEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'nat-gateways',
     actions: ['ec2:CreateNatGateway', 'ec2:DeleteNatGateway', 'ec2:DescribeNatGateways'],

@@ -4,11 +4,11 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteNetworkInterface.html
  */
 import { claimPrivateAddress } from '../ec2/addresses.ts';
-import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import { AwsError, type AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
-export function networkInterfacesRule(world: SimulatedAccount): ProxyRule {
+export function networkInterfaceEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'network-interfaces',
     actions: ['ec2:CreateNetworkInterface', 'ec2:DeleteNetworkInterface', 'ec2:DescribeNetworkInterfaces'],

@@ -12,7 +12,7 @@ import {
   tagSpecification,
   type AwsCall,
   type NextHandler,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import { ROOT_VOLUME_GIB, type StoredImage } from '../ec2/images.ts';
 import { correctInstanceDescription } from '../ec2/instance-view.ts';
@@ -22,7 +22,7 @@ import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 /** EC2's limit on user data before base64: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
 const MAX_USER_DATA_BYTES = 16 * 1024;
 
-export function runInstancesRule(world: SimulatedAccount): ProxyRule {
+export function runInstancesEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'run-instances',
     actions: ['ec2:RunInstances'],

@@ -13,7 +13,7 @@ import {
   matchesPattern,
   structListParam,
   type CallerIdentity,
-  type ProxyRule,
+  type AwsEmulation,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText } from '../proxy/xml.ts';
@@ -24,7 +24,7 @@ const DECISIONS: Readonly<Record<PolicyDecision, string>> = {
   'not allowed': 'implicitDeny',
 };
 
-export function policySimulationRule(world: SimulatedAccount, access: Authorizer): ProxyRule {
+export function iamPolicySimulatorEmulation(world: SimulatedAccount, access: Authorizer): AwsEmulation {
   return {
     name: 'simulations',
     actions: ['iam:SimulatePrincipalPolicy'],

@@ -5,7 +5,7 @@
  */
 import { newSnapshot } from '../ec2/new-image.ts';
 import { describeSnapshots, snapshotXml } from '../ec2/snapshot-view.ts';
-import { AwsError, ec2Response, type AwsResponse, type AwsCall, type ProxyRule } from '../proxy/call.ts';
+import { AwsError, ec2Response, type AwsResponse, type AwsCall, type AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
 
@@ -17,7 +17,7 @@ const HANDLERS: Readonly<
   DescribeSnapshots: describeSnapshots,
 };
 
-export function snapshotsRule(world: SimulatedAccount): ProxyRule {
+export function ebsSnapshotEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'snapshots',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),

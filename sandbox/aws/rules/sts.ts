@@ -3,11 +3,11 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
-import type { AwsResponse, AwsCall, ProxyRule } from '../proxy/call.ts';
+import type { AwsResponse, AwsCall, AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText, type XmlObject } from '../proxy/xml.ts';
 
-export function stsRule(world: SimulatedAccount): ProxyRule {
+export function stsEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'identities',
     actions: ['sts:GetCallerIdentity', 'sts:AssumeRole'],

@@ -4,7 +4,13 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AttachVolume.html
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
  */
-import { AwsError, type AwsResponse, type AwsCall, type NextHandler, type ProxyRule } from '../proxy/call.ts';
+import {
+  AwsError,
+  type AwsResponse,
+  type AwsCall,
+  type NextHandler,
+  type AwsEmulation,
+} from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
@@ -70,7 +76,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function volumesRule(world: SimulatedAccount): ProxyRule {
+export function ebsVolumeEmulation(world: SimulatedAccount): AwsEmulation {
   const busy: Busy = new Map();
   return {
     name: 'volumes',

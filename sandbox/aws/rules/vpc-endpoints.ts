@@ -2,11 +2,11 @@
  * Deleting a missing VPC endpoint is not an error: the request succeeds and lists the id under `unsuccessful`.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteVpcEndpoints.html
  */
-import { deleteParams, ec2Response, listParam, isSuccessResponse, type ProxyRule } from '../proxy/call.ts';
+import { deleteParams, ec2Response, listParam, isSuccessResponse, type AwsEmulation } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems } from '../proxy/xml.ts';
 
-export function vpcEndpointsRule(world: SimulatedAccount): ProxyRule {
+export function vpcEndpointEmulation(world: SimulatedAccount): AwsEmulation {
   return {
     name: 'vpc-endpoints',
     actions: ['ec2:DeleteVpcEndpoints'],

@@ -141,7 +141,7 @@ async function handleSettingRequest(
   method: string,
   setting: string,
   body: Buffer,
-): Promise<SettingResponse> {
+): Promise<BucketSettingResponse> {
   const head = await parts.server.sendBuffered({
     method: 'HEAD',
     path: `/${bucket}`,
@@ -229,7 +229,7 @@ async function requireKey(
 }
 
 /** A response from the bucket settings that the proxy stores, as opposed to one streamed from the S3 server. */
-export interface SettingResponse {
+export interface BucketSettingResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -238,7 +238,7 @@ async function reply(
   parts: { readonly access: Authorizer; readonly settings: BucketSettings },
   state: RequestState,
   operation: S3Operation,
-  result: SettingResponse | IncomingMessage,
+  result: BucketSettingResponse | IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   if ('body' in result) {

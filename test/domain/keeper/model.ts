@@ -12,7 +12,7 @@ import {
   type LockRequest,
   type LockObservations,
   type LockState,
-  type Liveness,
+  type OperationLiveness,
 } from '../../../domain/lock/leases.ts';
 import { scopesConflict, type LockScope } from '../../../domain/lock/scope.ts';
 
@@ -65,7 +65,7 @@ export interface Rules {
     observations: LockObservations,
   ) => LockState;
   readonly isOpen: (lock: LockState, fence: Fence) => boolean;
-  readonly lifeOf: (operation: Operation) => Liveness;
+  readonly lifeOf: (operation: Operation) => OperationLiveness;
   /** True if a lock manager waits for the in-flight requests of a lost operation. */
   readonly waits: boolean;
 }

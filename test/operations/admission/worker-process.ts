@@ -7,7 +7,12 @@ import { asActivity } from '../../../activities/runtime/failures.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import type { Fence } from '../../../domain/lock/fence.ts';
-import { WORKER_HOSTS, runWorkers, workerSettings, type AnyActivities } from '../../../workers/host.ts';
+import {
+  WORKER_TASK_QUEUE_KINDS,
+  runWorkers,
+  workerSettings,
+  type AnyActivities,
+} from '../../../workers/host.ts';
 
 const [codePath = '', log = ''] = process.argv.slice(2);
 const context = loadContext();
@@ -47,7 +52,7 @@ const toyMutation = asActivity('act', async ({ lease: fence, acts, everyMs }: Mu
 
 await runWorkers({
   context,
-  hosts: WORKER_HOSTS,
+  hosts: WORKER_TASK_QUEUE_KINDS,
   wrap: (activities): AnyActivities => ({ ...activities, 'toy.act': toyMutation }),
   bundle: { codePath },
   takesOver: true,

@@ -3,7 +3,7 @@ import type { FaultInput, Faults } from '../../../sandbox/aws/proxy/faults.ts';
 import type { InventoryItem } from '../../../sandbox/aws/proxy/inventory.ts';
 import type { Quotas } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxState } from '../../../sandbox/state.ts';
-import type { HollowInstance } from '../../../sandbox/aws/ec2/hollow.ts';
+import type { UnbootedInstance } from '../../../sandbox/aws/ec2/hollow.ts';
 
 /** Client for the control API of the sandbox's AWS API proxy: inventory, call log and fault injection. */
 export class AwsProxyControl {
@@ -64,8 +64,8 @@ export class AwsProxyControl {
     return (await this.#get('hollow')) as readonly string[];
   }
 
-  async hollowInstance(id: string): Promise<HollowInstance> {
-    return (await this.#get(`hollow/instance?id=${id}`)) as HollowInstance;
+  async hollowInstance(id: string): Promise<UnbootedInstance> {
+    return (await this.#get(`hollow/instance?id=${id}`)) as UnbootedInstance;
   }
 
   async #get(path: string): Promise<unknown> {

@@ -2,7 +2,7 @@
 import { ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
-import { temporalForBorders } from '../../../connections/contexts.ts';
+import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { listImages, removeImage } from '../../../clients/images/catalog.ts';
 import { readManifest } from '../../../clients/zones/manifests.ts';
 import { readZoneSpec } from '../../../clients/zones/read-spec.ts';
@@ -59,7 +59,7 @@ async function prepareCreate(lab: Laboratory, run: string, other: Partial<ZoneSp
     bucket: store.bucket,
     imageId,
     environmentHostedZoneId: parents.HostedZones?.[0]?.Id?.replace('/hostedzone/', ''),
-    temporal: temporalForBorders(context),
+    temporal: borderTemporalEndpoint(context),
   });
   const plan = planZone(spec, facts, nodeUserData);
   return {

@@ -1,7 +1,7 @@
 /** `node worker-process.ts <variant>`: the product's worker as tests run it. */
 import { loadContext } from '../../../connections/contexts.ts';
 import { workflowBundle } from '../../../workers/bundle.ts';
-import { WORKER_HOSTS, runWorkers } from '../../../workers/host.ts';
+import { WORKER_TASK_QUEUE_KINDS, runWorkers } from '../../../workers/host.ts';
 import { isVariant, VARIANTS } from './variants.ts';
 
 const name = process.argv[2] ?? '';
@@ -9,7 +9,7 @@ if (!isVariant(name)) throw new TypeError(`Cannot run worker "${name}": expected
 const context = loadContext();
 await runWorkers({
   context,
-  hosts: WORKER_HOSTS,
+  hosts: WORKER_TASK_QUEUE_KINDS,
   wrap: (activities) => VARIANTS[name](activities, context),
   bundle: await workflowBundle(['test/operations/harness/impatient.ts']),
   takesOver: true,

@@ -5,7 +5,7 @@ import { readZoneStateForManifest } from '../../../clients/services/zone-state.t
 import { listRecordSets } from '../../../clients/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../clients/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
-import { temporalForBorders } from '../../../connections/contexts.ts';
+import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { planMigration } from '../../../domain/zone/operations/migrate.ts';
 import { planJoin, type JoiningRole } from '../../../domain/zone/operations/join.ts';
 import { machineSelector } from '../../../domain/zone/layout/machine-names.ts';
@@ -173,7 +173,7 @@ const migrate: ZoneStep = {
   type: 'MigrateZone',
   prepare: async (lab, zone, run) => {
     const manifest = await manifestOf(lab, zone);
-    const temporal = temporalForBorders(lab.context);
+    const temporal = borderTemporalEndpoint(lab.context);
     const request = { imageId: manifest.imageId, temporal, schedules: [], directorsDown: false };
     const { hash } = planMigration(manifest, request, nodeUserData);
     return startOn(manifest, run, 'migrate', {
