@@ -34,7 +34,9 @@ export interface SandboxService {
 const tool = ({ tools }: ServiceContext, name: ToolName): string => {
   const path = tools[name];
   if (path === undefined)
-    throw new TypeError(`Cannot launch "${name}": expected its service to list it in tools`);
+    throw new TypeError(
+      `Cannot launch "${name}": expected the sandbox service that runs this program to list it in "tools"`,
+    );
   return path;
 };
 

@@ -127,7 +127,7 @@ function stateOf(home: string): SandboxState {
   if (!state)
     throw new SandboxError(
       'start-failed',
-      `Cannot read "${sandboxStatePath(home)}": it vanished during the start`,
+      `Cannot read "${sandboxStatePath(home)}": the file was deleted while the sandbox was starting`,
     );
   return state;
 }

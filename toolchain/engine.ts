@@ -152,7 +152,7 @@ async function makePackage(candidate: ToolPackage, context: BuildContext): Promi
   context.report(PROGRESS_QUEUED, candidate.seconds);
   await ensureCacheFolder(folder, {
     make: (partial) => candidate.make(partial, context, folder),
-    onWait: (pid) => context.report(`waiting for process ${pid}, which is already obtaining it`),
+    onWait: (pid) => context.report(`waiting for process ${pid}, which is already obtaining this tool`),
     signal: context.signal,
   });
   return folder;

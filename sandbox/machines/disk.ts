@@ -40,7 +40,9 @@ export function machineDiskPaths(home: string, instanceId: string): MachineDisk 
 export async function prepareDisk(disk: MachineDisk, spec: MachineSpec): Promise<void> {
   for (const layer of spec.layers) {
     if (existsSync(layer)) continue;
-    throw new MachineError(`Cannot boot machine "${spec.instanceId}": expected layer "${layer}" to exist`);
+    throw new MachineError(
+      `Cannot boot machine "${spec.instanceId}": expected disk image layer "${layer}" to exist`,
+    );
   }
   for (const folder of [disk.root, disk.upper, disk.work]) await mkdir(folder, { recursive: true });
   if (existsSync(disk.containerd)) return;
@@ -62,9 +64,14 @@ export function overlayOptions(disk: MachineDisk, layers: readonly string[]): st
 
 /** Moves the disk's writable layer to `folder`, including all of containerd's data. */
 export async function captureDisk(disk: MachineDisk, folder: string): Promise<void> {
-  if (existsSync(folder)) throw new MachineError(`Cannot capture into "${folder}": expected it not to exist`);
+  if (existsSync(folder))
+    throw new MachineError(
+      `Cannot capture the machine's disk into "${folder}": expected that folder not to exist`,
+    );
   if (!existsSync(disk.upper))
-    throw new MachineError(`Cannot capture "${disk.folder}": the machine has not been booted`);
+    throw new MachineError(
+      `Cannot capture the disk in "${disk.folder}" as an image: the machine has not been booted`,
+    );
   const own = join(disk.upper, CONTAINERD);
   if (existsSync(disk.containerd)) {
     await mkdir(dirname(own), { recursive: true });

@@ -92,7 +92,9 @@ class SystemdMachines implements Machines {
   captureLayer(instanceId: string, folder: string): Promise<void> {
     return this.#order.run(instanceId, async () => {
       if (this.#running.has(instanceId)) {
-        throw new MachineError(`Cannot capture machine "${instanceId}": expected it to be stopped`);
+        throw new MachineError(
+          `Cannot capture machine "${instanceId}" as an image: expected it to be stopped`,
+        );
       }
       await captureDisk(this.#disk(instanceId), folder);
     });

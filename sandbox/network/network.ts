@@ -57,7 +57,7 @@ function checkEndpoints({ addresses, awsEndpoint, temporal }: NetworkSettings): 
   for (const { host } of [awsEndpoint, temporal]) {
     if (isIPv4(host) && !host.startsWith('127.')) continue;
     throw new TypeError(
-      `Cannot translate to service address "${host}": expected an IPv4 address that machines can reach, like ${addresses.computer}`,
+      `Cannot forward sandbox traffic to the AWS or Temporal endpoint at "${host}": expected an IPv4 address that machines can reach, like ${addresses.computer}`,
     );
   }
 }

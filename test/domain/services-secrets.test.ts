@@ -245,7 +245,11 @@ test('an OAuth 2 client is mounted as two secrets, whose version is unique to it
   for (const [clients, more, message] of [
     [[{ name: 'Shop' }], {}, /oauth2_clients\[0\]\.name: "Shop" — expected lower-case letters/],
     [[{ name: 'shop', redirect_uris: ['shop'] }], {}, /redirect_uris\[0\]: "shop" — expected a URL/],
-    [[{ name: 'shop' }, { name: 'shop' }], {}, /\[0\]\.name: "shop" — expected a name that no other client/],
+    [
+      [{ name: 'shop' }, { name: 'shop' }],
+      {},
+      /\[0\]\.name: "shop" — expected a name that no other OAuth 2\.0 client/,
+    ],
     [
       [{ name: 'shop' }],
       { secrets: ['shop.client-id'] },

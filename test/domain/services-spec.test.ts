@@ -146,7 +146,7 @@ for (const [name, yaml, message] of [
   [
     "a health check on a port other than the unit's",
     'web: {public_endpoints: [{name: web, port: 80, scheme: http}], health: {port: 81}}',
-    /health\.port: 81 — expected the port of its unit: 80/,
+    /health\.port: 81 — expected the port of its systemd unit: 80/,
   ],
   [
     'a health check on a port that no container has',

@@ -113,7 +113,11 @@ test('an invalid join is refused with the reason', () => {
       'InvalidInput',
     );
   const { facts: _, ...early } = active;
-  refused(early, {}, /its manifest has no "facts"/);
+  refused(
+    early,
+    {},
+    /its zone manifest does not record the AMI and the S3 bucket of the zone \(no "facts" field\)/,
+  );
   const lacking = { ...active, made: active.made.filter(({ step }) => step !== 'pki/kubernetes') };
   refused(lacking, {}, /its manifest lacks "pki\/kubernetes"/);
 });
@@ -161,7 +165,7 @@ test("a removal pins the instance id and lists exactly the machine's resources",
       type: 'Conflict',
       message,
     });
-  refused(manifest, { instanceId: 'i-0123' }, /it is instance "id-of-.*", expected "i-0123"/);
+  refused(manifest, { instanceId: 'i-0123' }, /it is EC2 instance "id-of-.*", expected "i-0123"/);
   refused({ ...manifest, state: 'destroying' }, {}, /it is destroying/);
   const alone = without(manifest, 'worker-0');
   refused(alone, {}, /it is the last worker/);
@@ -196,7 +200,7 @@ test('a partly created machine keeps its slot, and can be removed without an ins
     () => planMachineRemoval(zoneOverview(manifest), parts, { ...request, instanceId: 'i-0123' }),
     {
       type: 'Conflict',
-      message: /it is instance "none", expected "i-0123"/,
+      message: /it is EC2 instance "none", expected "i-0123"/,
     },
   );
 });

@@ -139,7 +139,7 @@ test("an update, a replacement or an upgrade never discards a worker's data volu
     ]),
     [['worker-1', false]],
   );
-  assert.throws(() => update(manifest, { workers: [pool, pool] }), /no pool has room for worker-1/);
+  assert.throws(() => update(manifest, { workers: [pool, pool] }), /no node pool has room for worker-1/);
   const waiting = withoutEntries(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
   const replace = (options = {}) =>
     planMachineReplacement(waiting, { machine: 'worker-1', force: false, ...options }, nodeUserData);

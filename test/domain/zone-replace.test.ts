@@ -59,7 +59,10 @@ test('if pods can have EBS volumes, a replacement stays in the same availability
 
 test('the pool must be given if the instance type does not identify it', () => {
   const twice = zone(POOLS.map((pool) => ({ ...pool, instanceType: 't3.medium' })));
-  assert.throws(() => plan(twice, 'worker-1'), { type: 'InvalidInput', message: /the pool of the worker/ });
+  assert.throws(() => plan(twice, 'worker-1'), {
+    type: 'InvalidInput',
+    message: /the node pool of the worker node/,
+  });
   assert.equal(plan(twice, 'worker-1', { pool: 1 }).join.machine.name, 'worker-2');
 });
 

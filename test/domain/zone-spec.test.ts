@@ -232,7 +232,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'more workers than addresses',
     { workers: [65, 65].map((count) => ({ instanceType: 'm6i.large', count })) },
     'workers',
-    /at most 129 workers in total, not 130/,
+    /at most 129 worker nodes in total, not 130/,
   ],
   [
     'more workers than pod ranges',

@@ -149,7 +149,7 @@ install(session, archive, unpack(session, archive))`;
     await assert.rejects(machines.captureLayer('i-a', join(home, 'layer')), MachineError);
     await assert.rejects(
       machines.boot({ ...spec('c'), layers: ['/nowhere'] }),
-      /expected layer "\/nowhere" to exist/,
+      /expected disk image layer "\/nowhere" to exist/,
     );
     assert.deepEqual([...machines.running()].toSorted(), ['i-a', 'i-b']);
   });

@@ -186,7 +186,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
       fetch(`http://${address}/`, { signal: AbortSignal.timeout(5_000) }),
     );
     assert.equal(await answer.text(), 'open\n');
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
   });
 
   test('a pod writes to an EBS volume, and its replacement reads the data', async () => {

@@ -29,7 +29,7 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
       .flatMap(({ kind, id, count }) => (count ? [] : `${kind} ${id}`))
       .toSorted();
   const assertNoDrift = async () =>
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
   const pods = async () => {
     const listed = await kubectl(await zone.machine('border-0'), 'get', 'pods', '-o', 'name');
     return listed.split('\n').filter((pod) => pod.includes('web'));

@@ -23,7 +23,7 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
   after(() => zone.destroy());
 
   const drift = async () => (await good('zone', 'drift', zone.name)).stdout;
-  const NO_DRIFT = /matches its manifest: \d\d resources compared/;
+  const NO_DRIFT = /matches its zone manifest: \d\d resources compared/;
   const fromOutside = (name: string) => {
     const resolver = new Resolver();
     resolver.setServers([sandbox().addresses.resolver]);
@@ -133,7 +133,10 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     // The resolver may have cached the answer from while border-0 was being replaced.
     await until('both addresses', 20, async () => (await fromOutside(`border.${zone.domain}`)).length === 2);
     assert.match((await good('etcd', 'backups', zone.name)).stdout, /before-update.*proven/);
-    assert.match((await zone.update({}, '--plan')).stdout, /needs no changes: its manifest matches the file/);
+    assert.match(
+      (await zone.update({}, '--plan')).stdout,
+      /needs no changes: its stored zone manifest matches the zone file/,
+    );
     await zone.waitUntilHealthy();
   });
 

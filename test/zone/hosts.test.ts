@@ -127,7 +127,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
 
   test('cannot join with an expired token, and nothing is installed or left behind', async () => {
     const { stderr } = await script('late', '--expires', '1s');
-    assert.match(stderr, /its token expired unused/);
+    assert.match(stderr, /its join token expired unused/);
     assert.match(stderr, /everything was undone/);
     copyToHost('late');
     await assert.rejects(onHost('/root/late/join'), /its token has expired/);
@@ -180,8 +180,11 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
   });
 
   test('is neither removed by an update nor reported as drift', async () => {
-    assert.match((await zone.update({})).stdout, /needs no changes: its manifest matches the file/);
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match(
+      (await zone.update({})).stdout,
+      /needs no changes: its stored zone manifest matches the zone file/,
+    );
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
   });
 
   test('is removed, and deletes its keys when it leaves', async () => {
@@ -217,7 +220,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     await client.workflow.getHandle(removal).result();
     assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
     await good('service', 'rm', zone.name, 'page', '--yes');
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
     await zone.waitUntilHealthy();
   });
 

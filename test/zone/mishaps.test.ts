@@ -65,6 +65,6 @@ suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
   });
 
   test('the zone has no duplicate or missing resources afterwards', async () => {
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
   });
 });

@@ -58,7 +58,7 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
   };
 
   test("matches its file, and a machine's host name has its slot", async () => {
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
     assert.deepEqual(await tagsOfAll(), ['platform one']);
     const border = await zone.machine('border-1');
     assert.equal(border.privateIp, '10.20.2.10');
@@ -111,7 +111,7 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
     assert.notEqual(next.id, old.id);
     assert.equal(await inside(next, 'grep', '-r', 'kept', '/srv'), '/srv/data/row:kept\n');
     const { stderr } = await run('zone', 'update', zone.file({ 'workers.1.dataVolume.sizeGib': 9 }), '--yes');
-    assert.match(stderr, /no pool has room for worker-1/);
+    assert.match(stderr, /no node pool has room for worker-1/);
     assert.deepEqual(await tagsOfAll(), ['web undefined']);
   });
 

@@ -173,7 +173,10 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
 
   test('is found by its tags and wiped after its manifest is lost', async () => {
     const refused = await run('zone', 'wipe', ZONE, '--yes');
-    assert.match(refused.stderr, /it still has a manifest; use "zonewright zone destroy zone06"/);
+    assert.match(
+      refused.stderr,
+      /it still has a zone manifest that tracks its resources; use "zonewright zone destroy zone06"/,
+    );
     const context = loadContext('sandbox');
     const lost = new DeleteObjectCommand({ Bucket: context.store.bucket, Key: manifestKey(ZONE) });
     await withAws(context, (aws) => aws.s3.send(lost));

@@ -86,6 +86,6 @@ suite('a zone survives a reboot of all machines', { timeout: 4_800_000 }, () => 
       assert.equal((await machinesOf(zone.name)).size, running);
       if (running === 0) return;
       await zone.waitUntilHealthy();
-      assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+      assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
     });
 });

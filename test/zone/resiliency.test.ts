@@ -93,7 +93,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     const join = run('node', 'join', zone.name, '--pool', '0', '--yes', '--on-failure', 'roll-back');
     assert.match((await killedDuring(`join-${zone.name}-worker-3`, join)).stderr, /everything was undone/);
     assert.equal(await running(), ALL);
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
   });
 
   test('when a director loses power, the API and the service respond, and the watch replaces it', (t) =>

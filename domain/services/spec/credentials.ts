@@ -46,7 +46,7 @@ export const credentialSchema = z.strictObject({
     }),
   coordination: z.literal(true).optional().meta({
     description:
-      "Issue a client certificate for the zone's discovery etcd instead, for locks, elections and small data below /coordination/<service>/. Default: false.",
+      "Issue a client certificate for the zone's discovery etcd instead of one for mutual TLS between services. The service can use it for locks, leader elections and small data below /coordination/<service>/. Default: false.",
   }),
 });
 export type Credential = z.output<typeof credentialSchema>;

@@ -93,11 +93,11 @@ export function assertNoMachineImpersonation(
     new InvalidInput(`service "${service}"`, [{ path: service, value: service, expected }]);
   if (spec.service_credentials.length > 0)
     throw refuse(
-      `another name, or no "service_credentials": the DNS name ${service}.zone.local is reserved for machines`,
+      `another service name, or no "service_credentials": the DNS name ${service}.zone.local is reserved for machines`,
     );
   if (known !== undefined && !known.includes(MACHINE_NAMES_RESERVED))
     throw refuse(
-      `another name, or a border with a newer image: the current border would resolve ${service}.zone.local to both the service and machines`,
+      `another service name, or a border with a newer image: the current border would resolve ${service}.zone.local to both the service and machines`,
     );
 }
 

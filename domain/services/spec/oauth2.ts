@@ -11,7 +11,7 @@ export const oauth2Client = z.strictObject({
     'lower-case letters, digits and dashes, at most 41, e.g. "shop"',
   ).meta({
     description:
-      'The name of the client. Containers read /run/secrets/<name>.client-id and /run/secrets/<name>.client-secret.',
+      'The name of the OAuth 2.0 client. Containers read /run/secrets/<name>.client-id and /run/secrets/<name>.client-secret.',
   }),
   redirect_uris: z
     .array(z.url({ protocol: /^https?$/, error: 'a URL, e.g. "https://shop.example.com/callback"' }))
@@ -26,7 +26,10 @@ export const oauth2Client = z.strictObject({
     .meta({ description: "The scopes to register, separated by spaces. Default: the provider's." }),
   version: secretVersion
     .optional()
-    .meta({ description: 'Identifies the registration. Planning sets it, so leave it out.' }),
+    .meta({
+      description:
+        'Identifies the registration of this client with the OpenID provider. zonewright sets it when it plans a deployment, so leave it out.',
+    }),
 });
 export type OAuth2Client = z.output<typeof oauth2Client>;
 

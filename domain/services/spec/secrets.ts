@@ -40,7 +40,8 @@ const details = z.strictObject({
       'Octal permissions of the file, in quotes. Its owner is the user that the container runs as. Default: "0400".',
   }),
   version: secretVersion.optional().meta({
-    description: 'Pins a version from "zonewright secret list". Default: the latest at the time of planning.',
+    description:
+      'Pins the secret to a version from "zonewright secret list". Default: the latest version when the deployment is planned.',
   }),
 });
 

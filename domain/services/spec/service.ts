@@ -24,7 +24,7 @@ const numInstances = z
   .meta({
     anyOf: [{ const: 'all' }, { type: 'integer', minimum: 1, maximum: MAX_INSTANCES }],
     description:
-      'The number of instances, or "all" for one per worker node of the scheduling group. Default: all.',
+      'The number of service instances, or "all" for one per worker node of the scheduling group. Default: all.',
   });
 
 /** An attribute that is always refused, with the reason. */
@@ -50,7 +50,7 @@ export const serviceSchema = z.strictObject({
   num_instances: numInstances,
   one_per_node: z.boolean().optional().meta({
     description:
-      'Never run two instances on one node. num_instances then cannot exceed the number of worker nodes. Default: false.',
+      'Never run two instances of the service on one worker node. num_instances then cannot exceed the number of worker nodes. Default: false.',
   }),
   service_credentials: z.array(credentialSchema).default([]).meta({
     description:
@@ -67,30 +67,31 @@ export const serviceSchema = z.strictObject({
   monitoring_endpoints: z
     .array(monitoringEndpoint)
     .default([])
-    .meta({ description: 'Endpoints that Prometheus scrapes on each instance. Default: none.' }),
+    .meta({ description: 'Endpoints that Prometheus scrapes on each service instance. Default: none.' }),
   public_endpoints: z.array(publicEndpoint).default([]).meta({
     description:
-      'The names under which borders publish the service. All must have the same port and scheme. Default: not published.',
+      'The public host names under which borders publish the service. All must have the same port and scheme. Default: not published.',
   }),
   containers: z.array(containerSchema).default([]).meta({
     description:
-      'The containers of each instance. They run in one pod and share its address. Default: none, and the service runs as the systemd unit <service>@.service from the machine image.',
+      'The containers of each service instance. They run in one pod and share its address. Default: none, and the service runs as the systemd unit <service>@.service from the machine image.',
   }),
   health: healthCheckSpecSchema.optional().meta({
     description:
-      'The readiness check that an instance must pass to get traffic. Default: a TCP connection to the routed port.',
+      'The readiness check that a service instance must pass to get traffic. Default: a TCP connection to the port that receives the traffic.',
   }),
   drain_seconds: wholeNumber(0, 3_600)
     .default(DEFAULT_DRAIN_SECONDS)
     .meta({
-      description: `The maximum number of seconds to wait for connections to a deregistered instance to close before stopping it. Default: ${DEFAULT_DRAIN_SECONDS}.`,
+      description: `The maximum number of seconds to wait for connections to a deregistered service instance to close before that instance is stopped. Default: ${DEFAULT_DRAIN_SECONDS}.`,
     }),
   min_available: instanceCountOrZeroSchema.optional().meta({
     description:
       'The disruption budget: how many instances must keep serving during evictions. A number, or a percentage that is rounded up. Default: num_instances.',
   }),
   strategy: strategySchema.optional().meta({
-    description: 'How a roll replaces instances. Default: all new instances start before any old one stops.',
+    description:
+      'How a roll (rolling update) replaces service instances. Default: all new instances start before any old one stops.',
   }),
   volume_claim_templates: never(VOLUMES),
   volumeClaimTemplates: never(VOLUMES),

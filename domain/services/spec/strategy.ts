@@ -44,10 +44,20 @@ const gate = z
   .strictObject({
     query: z.string().min(1).max(2_000).meta({
       description:
-        'A PromQL query. Every value that it returns must be strictly within the bound. While it returns no data or only NaN, the roll waits.',
+        'A PromQL query. Every value that it returns must be strictly less than "below", or strictly greater than "above". While it returns no data or only NaN, the roll waits.',
     }),
-    below: z.number().optional().meta({ description: 'The upper bound. Set either this or "above".' }),
-    above: z.number().optional().meta({ description: 'The lower bound. Set either this or "below".' }),
+    below: z
+      .number()
+      .optional()
+      .meta({
+        description: 'The upper bound for the values that the query returns. Set either this or "above".',
+      }),
+    above: z
+      .number()
+      .optional()
+      .meta({
+        description: 'The lower bound for the values that the query returns. Set either this or "below".',
+      }),
     prometheus: z
       .url({ protocol: /^https?$/, error: 'the address of a Prometheus server, e.g. "http://10.0.0.9:9090"' })
       // Redact the URL: records of 0.2.0 might contain a password, which must not reach a plan or a workflow history.
@@ -68,9 +78,10 @@ export type MetricGate = z.output<typeof gate>;
 
 /** Validates a metric gate's `prometheus` URL. Returns the "expected" text if it has credentials or `auth` lacks it. */
 export function gateAddressProblem({ prometheus, auth }: Partial<MetricGate> = {}): string | undefined {
-  if (prometheus === undefined) return auth && 'the address of the server that "auth" is for';
+  if (prometheus === undefined)
+    return auth && 'the address of the Prometheus server that the credentials in "auth" are for';
   return hasUrlCredentials(prometheus) || /^[^/]*\/\/[^/?#]*@/.test(prometheus)
-    ? 'a URL without credentials: store the password with "zonewright secret set NAME", and give the gate "auth: { username: USER, secret: NAME }"'
+    ? 'a URL without credentials: store the password with "zonewright secret set NAME", and give the metric gate "auth: { username: USER, secret: NAME }"'
     : undefined;
 }
 
@@ -88,13 +99,13 @@ export const gateBoundText = ({ below, above }: Pick<MetricGate, 'below' | 'abov
 export const strategySchema = z.strictObject({
   batch: instanceCountSchema.optional().meta({
     description:
-      'How many new instances start at a time: a number, or a percentage that is rounded up. Default: 25%, but at least 10.',
+      'How many new service instances start at a time: a number, or a percentage that is rounded up. Default: 25%, but at least 10.',
   }),
   surge: countOrPercentage(0, /^(0|[1-9]\d{0,3})%$/)
     .optional()
     .meta({
       description:
-        'How many instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%.',
+        'How many service instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%.',
     }),
   max_unavailable: instanceCountOrZeroSchema.optional().meta({
     description:
@@ -113,7 +124,7 @@ export const strategySchema = z.strictObject({
     .optional()
     .meta({
       description:
-        'Start a few new instances first, and let them serve alongside the old ones. Default: no canary.',
+        'Start a few new service instances first, and let them serve alongside the old ones. Default: no canary.',
     }),
   gate: gate.optional().meta({
     description:
@@ -121,7 +132,7 @@ export const strategySchema = z.strictObject({
   }),
   soak_seconds: wholeNumber(0, DAY_SECONDS).optional().meta({
     description:
-      'Seconds that the new instances must stay healthy after the old ones have stopped, before the roll is committed. Default: 10.',
+      'Seconds that the new service instances must stay healthy after the old ones have stopped, before the roll is committed. Default: 10.',
   }),
   on_failure: z.enum(['ask', 'roll-back']).optional().meta({
     description:

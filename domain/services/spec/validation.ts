@@ -33,7 +33,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
     spec,
     (one) => one.port,
     'port',
-    'a port that no other container has: they share an address',
+    'a port that no other container has: the containers of a service share an IP address',
   ),
   ...containerValueProblems(spec),
   ...mountPointErrors(spec),
@@ -118,7 +118,8 @@ function portErrors(spec: ServiceSpec): CrossFieldError[] {
     return [
       {
         path: ['containers', 0, 'port'],
-        message: 'the port that the container listens on: routers need it to reach the instances',
+        message:
+          'the port that the container listens on: HAProxy routers need it to reach the service instances',
       },
     ];
   const known = ports.join(' or ');
@@ -143,7 +144,9 @@ function unitPortErrors(spec: ServiceSpec): CrossFieldError[] {
       },
     ];
   const isAskedElsewhere = spec.health?.port !== undefined && spec.health.port !== port;
-  return isAskedElsewhere ? [{ path: ['health', 'port'], message: `the port of its unit: ${port}` }] : [];
+  return isAskedElsewhere
+    ? [{ path: ['health', 'port'], message: `the port of its systemd unit: ${port}` }]
+    : [];
 }
 
 /** Reports https endpoints of a service that has no server certificate, which routers need in order to verify it. */
@@ -154,9 +157,9 @@ const httpsErrors = ({ public_endpoints: all, service_credentials: own }: Servic
         scheme === 'https' ? [{ path: ['public_endpoints', at, 'scheme'], message: ENCRYPTED }] : [],
       );
 const ENCRYPTED =
-  '"http", or "service_credentials" with a server certificate: routers use it to verify the service';
+  '"http", or "service_credentials" with a server certificate: HAProxy routers use that certificate to verify the service';
 
-const HOST_NAME = 'a host name without "zone.local", which is added, e.g. "api" or "*.web"';
+const HOST_NAME = 'a host name without "zone.local", which is added automatically, e.g. "api" or "*.web"';
 
 const credentials = ({ service_credentials: all, containers }: ServiceSpec): CrossFieldError[] => [
   ...all.flatMap((credential, at) => {
@@ -212,7 +215,12 @@ function secretErrors(spec: SecretsAndVolumes) {
   return [
     ...clients.flatMap((one, at) =>
       clientSecrets(one).some(({ name }) => names.indexOf(name) !== names.lastIndexOf(name))
-        ? [{ path: ['oauth2_clients', at, 'name'], message: 'a name that no other client or secret has' }]
+        ? [
+            {
+              path: ['oauth2_clients', at, 'name'],
+              message: 'a name that no other OAuth 2.0 client or secret has',
+            },
+          ]
         : [],
     ),
     ...volumes

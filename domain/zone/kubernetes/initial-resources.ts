@@ -20,12 +20,12 @@ const source = z
     }),
     path: patternSchema(
       /^(?!https?:\/\/[^/]*@).*\S/,
-      'a manifest, a folder or a pattern, relative to this file, or an https:// URL without credentials',
+      'a Kubernetes manifest, a folder or a glob pattern, relative to this file, or an https:// URL without credentials',
     )
       .optional()
       .meta({
         description:
-          'A manifest, folder or glob pattern relative to this file, or an https:// URL. Set either "path" or "chart".',
+          'A Kubernetes manifest, folder or glob pattern relative to this file, or an https:// URL. Set either "path" or "chart".',
       }),
     chart: patternSchema(
       /^[^\s-].*$/,
@@ -47,7 +47,7 @@ const source = z
       .default('default')
       .meta({
         description:
-          'Namespace for objects that do not set one. It is created unless a manifest creates it. Default: "default".',
+          'Namespace for objects that do not set one. It is created unless one of the Kubernetes manifests creates it. Default: "default".',
       }),
   })
   .refine(({ path, chart }) => (path === undefined) !== (chart === undefined), {
@@ -60,13 +60,13 @@ const source = z
 export type ResourceSource = z.output<typeof source>;
 
 export const initialResourcesSchema = z
-  .array(source, { error: 'a list of manifests and charts' })
+  .array(source, { error: 'a list of Kubernetes manifests and Helm charts' })
   .max(50)
   .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, { error: 'unique names' })
   .optional()
   .meta({
     description:
-      'Manifests and Helm charts to apply, in this order, when the zone is created: for example network policies, metrics or storage drivers. Default: none.',
+      'Kubernetes manifests and Helm charts to apply, in this order, when the zone is created: for example network policies, metrics or storage drivers. Default: none.',
   });
 
 /** Summary of one rendered manifest or chart of the zone file. The zone store holds its objects, keyed by `digest`. */

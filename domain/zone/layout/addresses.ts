@@ -125,7 +125,9 @@ export interface SlotAddress {
 export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: number): SlotAddress {
   const slots = slotCount(role, addresses.vpcCidr);
   if (!Number.isInteger(slot) || slot < 0 || slot >= slots) {
-    throw new RangeError(`Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1}`);
+    throw new RangeError(
+      `Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1} (a slot is a machine number with a reserved IP address)`,
+    );
   }
   const { tier, from } = ROLE_OFFSETS[role];
   const at = (tier === 'public' ? 0 : AVAILABILITY_ZONE_COUNT) + (slot % AVAILABILITY_ZONE_COUNT);

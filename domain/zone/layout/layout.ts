@@ -155,7 +155,7 @@ function roleSettings(spec: ZoneSpec, role: MachineRole, pool: number) {
   const found = spec.workers[pool];
   if (found !== undefined) return found;
   throw new RangeError(
-    `Cannot place a worker in pool ${pool}: there are pools 0 to ${spec.workers.length - 1}`,
+    `Cannot place a worker node in pool ${pool}: there are pools 0 to ${spec.workers.length - 1} under "workers" in the zone file`,
   );
 }
 

@@ -25,9 +25,9 @@ const MARKS = { missing: '−', changed: '~', stray: '+' };
 
 /** Renders the drift as a diff from the manifest to AWS. */
 export function driftText({ zone, compared, differing, differences }: Drift): string {
-  if (differing === 0) return `${zone} matches its manifest: ${compared} resources compared`;
+  if (differing === 0) return `${zone} matches its zone manifest: ${compared} resources compared`;
   return [
-    `${zone} differs from its manifest in ${differing} of ${compared} resources`,
+    `${zone} differs from its zone manifest in ${differing} of ${compared} resources`,
     ...differences.flatMap(({ change, kind, step, id, how }) => [
       [MARKS[change], step, `(${[resources[kind].noun, id ?? []].flat().join(' ')})`]
         .filter(Boolean)

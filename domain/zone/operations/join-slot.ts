@@ -29,7 +29,7 @@ export function chooseMachineSlot(
     if (free !== undefined) return free;
     throw new ZonewrightError(
       'Conflict',
-      `Cannot join a ${role} to zone "${zone}": all ${slots} of its ${role} slots are in use`,
+      `Cannot join a ${role} to zone "${zone}": all ${slots} of its ${role} slots are in use, so it has the maximum number of ${role} machines`,
     );
   }
   const named = parseMachineName(machine);
@@ -38,7 +38,10 @@ export function chooseMachineSlot(
     throw new InvalidInput('the name of the machine', [{ path: 'machine', value: machine, expected }]);
   }
   if (!machines.includes(machine)) return named.slot;
-  throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot join ${machine} to zone "${zone}": its slot is taken (the zone already has a machine of that name)`,
+  );
 }
 
 /** Returns the unused machine numbers of a role, in ascending order. */
@@ -74,7 +77,7 @@ export function chooseWorkerPool({ spec: { workers } }: ZoneOverview, pool?: num
   if (pool === undefined && workers.length === 1) return 0;
   if (pool !== undefined && workers[pool] !== undefined) return pool;
   const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');
-  throw new InvalidInput('the pool of the worker', [
+  throw new InvalidInput('the node pool of the worker node', [
     { path: 'pool', value: pool, expected: `one of ${pools}` },
   ]);
 }

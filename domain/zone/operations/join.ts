@@ -82,7 +82,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   if (facts === undefined) {
     throw new ZonewrightError(
       'Conflict',
-      `Cannot join a machine to zone "${zone}": its manifest has no "facts", because an earlier version created it`,
+      `Cannot join a machine to zone "${zone}": its zone manifest does not record the AMI and the S3 bucket of the zone (no "facts" field), because an earlier version of zonewright created it`,
     );
   }
   const { role, host } = request;

@@ -58,7 +58,10 @@ export function planMigration(
   assertZoneActive(manifest);
   const { zone, domain, spec, made } = manifest;
   if (manifest.facts === undefined)
-    throw new ZonewrightError('Conflict', `Cannot migrate zone "${zone}": its manifest has no "facts"`);
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot migrate zone "${zone}": its zone manifest does not record the AMI and the S3 bucket of the zone (no "facts" field)`,
+    );
   const facts = { ...manifest.facts, temporal };
   const layout = initialZoneLayout(spec, facts);
   const existing = resourceRefsByStep(made);

@@ -140,7 +140,7 @@ function mustBeInDomain(environment: string, names: readonly string[]): readonly
   if (wrong.length === 0) return names;
   const expected = `"${environment}" or one of its subdomains`;
   throw new InvalidInput(
-    'the names of the environment',
+    'the DNS names of the environment',
     wrong.map((value) => ({ path: 'environment.names', value, expected })),
   );
 }

@@ -73,7 +73,7 @@ export function planMachineRemoval(
   if (role === undefined || slot === undefined || parts.length === 0) throw refuse('it has no such machine');
   const actualId = resourceRefsByStep(parts).get(instanceStep(machine))?.id;
   if (actualId !== instanceId)
-    throw refuse(`it is instance "${actualId ?? 'none'}", expected "${instanceId ?? 'none'}"`);
+    throw refuse(`it is EC2 instance "${actualId ?? 'none'}", expected "${instanceId ?? 'none'}"`);
   const others = about.machines.filter(
     (other) => other !== machine && parseMachineName(other)?.role === role,
   );

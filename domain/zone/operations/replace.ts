@@ -105,7 +105,7 @@ function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joini
   )
     return;
   const why =
-    'its data would be lost; the replacement needs the same slot, and a pool with the same "dataVolume"';
+    'its data would be lost; the replacement needs the same slot (machine name), and a node pool with the same "dataVolume"';
   throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
 }
 

@@ -119,7 +119,10 @@ function freshDirector({ zone, spec, machines }: ZoneOverview): MachinePlan {
     (slot) => !machines.includes(`director-${slot}`),
   );
   if (free !== undefined) return placeMachine(spec, 'director', free);
-  throw new ZonewrightError('Conflict', `Cannot restore zone "${zone}": no director slot is free`);
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot restore zone "${zone}": no director slot is free for the new director that the restore launches`,
+  );
 }
 
 /**
@@ -137,7 +140,7 @@ function directorSteps(
   if (facts === undefined)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot restore zone "${zone}": its manifest has no "facts", because an earlier version created it`,
+      `Cannot restore zone "${zone}": its zone manifest does not record the AMI and the S3 bucket of the zone (no "facts" field), because an earlier version of zonewright created it`,
     );
   const borders = machines.flatMap((name) => {
     const named = parseMachineName(name);

@@ -67,7 +67,7 @@ function inSlot(
   const pools = lacking.filter((one) => dataVolumeMatchesPool(next, machine, one));
   const pool = pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
   if (pool === undefined) {
-    const why = `no pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes the machine and its volume`;
+    const why = `no node pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes the machine and its volume`;
     throw new ZonewrightError('Conflict', `Cannot change zone "${zone}": ${why}`);
   }
   lacking.splice(lacking.indexOf(pool), 1);
@@ -283,7 +283,7 @@ export function planUpdate(
     ...unchangeableIssues(zone, manifest.spec, spec),
     ...directorSlotIssues(manifest.spec, spec),
   ];
-  if (issues.length > 0) throw new InvalidInput(`the file of zone "${zone}"`, issues);
+  if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
   const groups = facts === undefined ? [] : securityGroupSteps(initialZoneLayout(spec, facts));
   const rules = [
     ...planResourceUpdates(

@@ -46,5 +46,7 @@ export function assertZoneWipeable(
   const promoted = trafficBlockingDestroyReason(zone, record);
   if (promoted !== undefined) throw refuse(promoted);
   if (manifest !== undefined && manifest.state !== 'destroyed')
-    throw refuse(`it still has a manifest; use "zonewright zone destroy ${zone}" instead`);
+    throw refuse(
+      `it still has a zone manifest that tracks its resources; use "zonewright zone destroy ${zone}" instead`,
+    );
 }

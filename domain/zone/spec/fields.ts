@@ -81,7 +81,7 @@ export const nodeLabelsSchema = z.record(labelKey(), labelValue).default({});
 /** The schema of a scheduling group's name. The name becomes the last part of a node label key. */
 export const schedulingGroupNameSchema = patternSchema(
   /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/,
-  'the name of a group of workers, e.g. "frontends"',
+  'the name of a scheduling group of worker nodes, e.g. "frontends"',
 );
 
 const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(parseCidr);

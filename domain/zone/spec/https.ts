@@ -28,7 +28,7 @@ export const httpsSchema = z
       }),
     challenge: z.literal('dns', { error: '"dns", or omit it for HTTP challenges' }).optional().meta({
       description:
-        'Set to "dns" to use DNS-01 challenges in Route 53 and get one wildcard certificate. Default: HTTP-01 challenges, answered by the routers for each name.',
+        'Set to "dns" to use DNS-01 challenges in Route 53 and get one wildcard certificate. Default: HTTP-01 challenges, answered by the HAProxy routers for each name.',
     }),
     hstsSeconds: wholeNumber(0, 63_072_000).default(2_592_000).meta({
       description:

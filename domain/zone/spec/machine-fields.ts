@@ -96,7 +96,7 @@ const pool = z.strictObject({
   groups: z
     .array(
       schedulingGroupNameSchema.refine((name) => name !== 'all', {
-        error: 'another name: "all" is reserved and means every worker',
+        error: 'another name: "all" is reserved and means every worker node',
       }),
     )
     .max(20)
@@ -108,8 +108,8 @@ const pool = z.strictObject({
 });
 
 export const workerPoolsSchema = z
-  .array(pool, { error: 'a list of pools of workers' })
-  .min(1, { error: 'at least one pool' })
+  .array(pool, { error: 'a list of pools of worker nodes' })
+  .min(1, { error: 'at least one pool of worker nodes' })
   .refine((pools) => pools.length === 0 || pools.some(({ pods }) => pods !== false), {
     error: 'at least one pool that runs pods',
   })
@@ -127,7 +127,7 @@ export const selfReplaceSchema = z
   .optional()
   .meta({
     description:
-      'Replaces stopped or unresponsive machines automatically. Approving the plan of the zone also approves these replacements. Default: off.',
+      'Replaces stopped or unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off.',
   });
 
 export const selfReplaceText = (rules: z.output<typeof selfReplaceSchema>): string =>

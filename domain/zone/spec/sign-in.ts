@@ -15,7 +15,7 @@ export const signInSchema = z
     }),
     clientId: patternSchema(
       /^[\x21-\x7e]{1,256}$/,
-      'the id that the provider gave to the client of the zone',
+      'the OAuth client id that the OpenID provider issued for the zone',
     ).meta({
       description:
         'OAuth client id of the zone. Set the client secret with "zonewright secret set <zone>-sign-in".',

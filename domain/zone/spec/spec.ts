@@ -53,7 +53,7 @@ const alertsSchema = z
         .optional()
         .meta({ description: 'Send only alerts of this severity. Default: all alerts.' }),
     }),
-    { error: 'a list of receivers, e.g. "- { webhook: https://alerts.example.com/ }"' },
+    { error: 'a list of alert receivers, e.g. "- { webhook: https://alerts.example.com/ }"' },
   )
   .max(20)
   .optional()
@@ -89,7 +89,7 @@ const image = z
       }),
     digest: patternSchema(/^[0-9a-f]{64}$/, 'the digest of a recipe: 64 lower-case hexadecimal digits')
       .optional()
-      .meta({ description: 'Digest of a recipe whose image has already been baked.' }),
+      .meta({ description: 'Digest of an image recipe whose image has already been baked.' }),
   })
   .refine((given) => Object.values(given).filter((value) => value !== undefined).length === 1, {
     error: 'exactly one of id, recipe, digest',
@@ -357,7 +357,7 @@ function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): 
     return [
       {
         path: ['workers'],
-        message: `at most ${most} workers in total, not ${total}; set "network.cidr" for more addresses`,
+        message: `at most ${most} worker nodes in total, not ${total}; set "network.cidr" for more addresses`,
       },
     ];
   if (total <= room) return [];
