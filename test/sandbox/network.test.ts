@@ -141,7 +141,10 @@ describe('the internet namespace', () => {
 
   test('rejects a service address that namespaces cannot reach', async () => {
     const loopback = { ...settings(ADDRESSES), temporal: { host: '127.0.0.1', port: 7233 } };
-    await assert.rejects(openNetwork(loopback), /service address "127\.0\.0\.1": expected an IPv4 address/);
+    await assert.rejects(
+      openNetwork(loopback),
+      /AWS or Temporal endpoint at "127\.0\.0\.1": expected an IPv4 address/,
+    );
   });
 });
 
