@@ -119,7 +119,8 @@ export const contextSchema = z.strictObject({
             'The ARN of the IAM role that each Temporal worker process assumes, keyed by its name: aws, pki, keeper or zone-proxy. Default: a worker uses the credentials that it was started with, such as its instance profile.',
         }),
       endpoint: webUrl('https://aws.example.com').exactOptional().meta({
-        description: "One URL for all AWS services, as the sandbox needs. Default: AWS's regional endpoints.",
+        description:
+          "One URL for all AWS services, for use with an AWS emulator such as the local sandbox. Default: AWS's regional endpoints.",
       }),
       credentials: z
         .strictObject({
@@ -148,7 +149,7 @@ export const contextSchema = z.strictObject({
       }),
       names: z.array(z.string().min(1)).exactOptional().meta({
         description:
-          'DNS names that point at the promoted zone in addition to "*.<domain>": the domain itself, or names below it. Default: none.',
+          'DNS names that point at the promoted zone (the one that receives traffic), in addition to "*.<domain>": the domain itself, or names below it. Default: none.',
       }),
       zones: z
         .union([z.enum(['odd', 'even']), z.array(zoneNumber).min(1)], {
@@ -167,7 +168,7 @@ export const contextSchema = z.strictObject({
   }),
   sourceImage: z.string().min(3).exactOptional().meta({
     description:
-      'The source AMI for recipes that name none: an AMI id, the name of an image in this account, or owner/name. Default: the official Debian 12 image.',
+      'The source AMI for image recipes that do not specify one: an AMI id, the name of an image in this account, or owner/name. Default: the official Debian 12 image.',
   }),
   prices: z.string().min(1, 'path of a price list').exactOptional().meta({
     description:
@@ -180,7 +181,7 @@ export const contextSchema = z.strictObject({
     .exactOptional()
     .meta({
       description:
-        "The DNS resolvers used to check delegation, if the system's resolver cannot see the domain. Default: the system's resolver.",
+        "The DNS resolvers used to check the NS delegation of the domain, if the system's resolver cannot see the domain. Default: the system's resolver.",
     }),
 });
 

@@ -27,5 +27,5 @@ export function trafficBlockingDestroyReason(
   const share = record?.shares?.[zone];
   if (share !== undefined) return `the environment's DNS records send ${share} % of traffic to it`;
   if (record?.promotion?.zone !== zone) return undefined;
-  return `the environment's DNS records may point at it, because "${record.promotion.operation}" began to promote it`;
+  return `the environment's DNS records may point at this zone, because operation "${record.promotion.operation}" began to promote it`;
 }

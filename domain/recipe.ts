@@ -102,11 +102,11 @@ export const recipeSchema = z.strictObject({
   architecture,
   instanceType: patternSchema(/^[a-z0-9-]+\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"').meta({
     description:
-      'The EC2 instance type of the builder and the boot test. Required unless the recipe has "extends".',
+      'The EC2 instance type used to build the image and to boot-test it. Required unless the recipe has "extends".',
   }),
   rootVolume: rootVolume.optional().meta({
     description:
-      'The root volume of the builder, and therefore of the image. Default: as in the source image.',
+      'The root volume of the EC2 instance that builds the image, and therefore of the image. Default: as in the source image.',
   }),
   options: z
     .strictObject({
@@ -123,7 +123,7 @@ export const recipeSchema = z.strictObject({
     .meta({ description: 'Security settings of the image.' }),
   proxy: httpProxySchema.optional().meta({
     description:
-      'An HTTP proxy for apt and the install script on the builder. It is not stored in the image. Default: none.',
+      'An HTTP proxy for apt and the install script on the EC2 instance that builds the image. It is not stored in the image. Default: none.',
   }),
   packages: z
     .array(patternSchema(/^[a-z0-9][a-z0-9.+-]+$/, 'the name of a Debian package'))
@@ -136,7 +136,7 @@ export const recipeSchema = z.strictObject({
   units: z.array(unitSchema).default([]).meta({ description: 'systemd units to install. Default: none.' }),
   install: folderPath.optional().meta({
     description:
-      'A script in the recipe folder. It runs last, as root, in the unpacked archive. Default: none.',
+      'A script in the recipe folder. It runs last, as root, in the folder where the build files are unpacked. Default: none.',
   }),
   test: z
     .strictObject({

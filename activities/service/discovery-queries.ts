@@ -46,10 +46,13 @@ export const discoveryQueries = (access: EtcdAccess) => ({
   }),
 
   /** Returns the routed services and the status of each router. Omits the services if `onlyIll` is set. */
-  'discovery.look': asActivity('read the discovery state', async ({ onlyIll }: ClusterStateOptions) => {
-    const all = await withDiscoveryEtcd(access, readState);
-    return onlyIll ? { ...all, services: {} } : all;
-  }),
+  'discovery.look': asActivity(
+    'read the service discovery state',
+    async ({ onlyIll }: ClusterStateOptions) => {
+      const all = await withDiscoveryEtcd(access, readState);
+      return onlyIll ? { ...all, services: {} } : all;
+    },
+  ),
 });
 
 async function readState(client: Etcd3): Promise<DiscoveryState> {

@@ -30,8 +30,8 @@ export function checkDrainProgress(
   if (numbers.some((number) => routing.hosts.has(number)))
     return {
       because: frozenSince
-        ? `routers keep the last known routes because all registrations in service discovery were lost (since ${formatTime(frozenSince)})`
-        : 'still registered with routers',
+        ? `HAProxy routers keep the last known routes because all registrations in service discovery were lost (since ${formatTime(frozenSince)})`
+        : 'still registered with HAProxy routers',
       open: [],
     };
   if (note === undefined) {

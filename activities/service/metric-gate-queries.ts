@@ -113,7 +113,10 @@ function numbersIn(result: Result, query: string): number[] {
   const { data } = numbersSchema.safeParse(result);
   if (data === undefined) {
     const what = NOT_NUMBERS[result.resultType] ?? 'no number';
-    throw new ZonewrightError('GateFailed', `Cannot compare ${query} with a bound: it returns ${what}`);
+    throw new ZonewrightError(
+      'GateFailed',
+      `Cannot compare ${query} with a bound of the metric gate: the query returns ${what}`,
+    );
   }
   return data.resultType === 'scalar' ? [data.result[1]] : data.result.map(({ value }) => value[1]);
 }

@@ -83,7 +83,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
 
   /** Writes changed services to the record and, if `revisedBy` is set, adds a revision for each. */
   'services.note': asActivity(
-    'update the services record',
+    'update the services record (the list of deployed services)',
     async ({ at, services, revisedBy, ...name }: ServicesRecordUpdate) => {
       const signal = Context.current().cancellationSignal;
       const { manifest, stored } = await readZoneServices(s3, name, signal);

@@ -25,7 +25,7 @@ async function checkBorders(clients: Aws, name: ZoneServicesLocation): Promise<v
 export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
   /** Returns the recorded state of the given services. */
   'services.ground': asActivity(
-    'read the services record',
+    'read the services record (the list of deployed services)',
     async ({
       services,
       ...name

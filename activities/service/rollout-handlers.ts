@@ -243,7 +243,7 @@ async function reregisterPods(
   await Promise.all(withdrawn.map((pod) => isRouted(pod) || setPodDeregistered(cluster, pod, null)));
   const late = withdrawn.filter(isRouted).map(({ number }) => `${plan.service}@${number}`);
   return late.length > 0
-    ? `waiting for routers to drop ${late.join(', ')} before registering them again`
+    ? `waiting for HAProxy routers to drop ${late.join(', ')} before registering them again`
     : undefined;
 }
 

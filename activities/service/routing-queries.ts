@@ -85,7 +85,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     const unhealthy = pods.find(({ isUp }) => !isUp);
     const why = unhealthy
       ? `${unhealthy.name}: ${await whyPodIsDown(cluster().core, unhealthy)}`
-      : 'the others are not created yet';
+      : 'the other instances are not created yet';
     return `${routing.hosts.size} of ${atLeast} instances of ${service} are serving (${why})`;
   };
   return {

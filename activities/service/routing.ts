@@ -104,7 +104,8 @@ function portConflict(
 ): string | undefined {
   const router = [...reports].find(([, report]) => port !== undefined && report?.taken?.includes(port));
   return (
-    router && `waiting until routers can serve "${service}": port ${port} is already in use on ${router[0]}`
+    router &&
+    `waiting until HAProxy routers can serve "${service}": port ${port} is already in use on ${router[0]}`
   );
 }
 
@@ -112,8 +113,8 @@ function portConflict(
 function reasonOf(service: string, problems = '[]'): string {
   const known = skippedKeySchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
-  const why = own.join('; ') || 'the border agent has not written it to the routing table yet';
-  return `waiting until routers load the definition of "${service}": ${why}`;
+  const why = own.join('; ') || 'the border agent has not written the definition to the routing table yet';
+  return `waiting until HAProxy routers load the definition of "${service}": ${why}`;
 }
 
 const lastOf = (key: Buffer | string): string => key.toString().split('/').at(-1) ?? '';
@@ -168,10 +169,10 @@ function describeLateRouters(
 ): string[] {
   if (routers.size === 0) return ['no border is registered'];
   const late = [...routers].flatMap(([id, report]) => {
-    if (report === undefined) return [`router of ${id} is not reporting`];
+    if (report === undefined) return [`HAProxy router of ${id} is not reporting`];
     if (isUpToDate(report)) return [];
     return [
-      `router of ${id} is at ${report.revision}, not yet at ${what}${report.error ? `: ${report.error}` : ''}`,
+      `HAProxy router of ${id} is at ${report.revision}, not yet at ${what}${report.error ? `: ${report.error}` : ''}`,
     ];
   });
   // Limit the list, because there can be hundreds of nodes.

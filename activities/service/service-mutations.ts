@@ -57,7 +57,7 @@ export const serviceMutations = (access: ServicesAccess) => {
       if (hosts.size > 0)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot stop "${service}": ${hosts.size} instances are still routed`,
+          `Cannot stop "${service}": ${hosts.size} instances are still routed to by HAProxy`,
         );
       for (const { name, replicas } of await listStatefulSets(cluster(), service))
         if (replicas > 0) await patchStatefulSet(cluster(), name, { replicas: 0 });
@@ -69,7 +69,7 @@ export const serviceMutations = (access: ServicesAccess) => {
      * removed, and its placement, coordination data, worker port and budget are deleted.
      */
     'service.settle': asActivity(
-      'clean up stopped generations',
+      'clean up stopped generations (StatefulSets) of the service',
       async ({
         service,
         stopped,

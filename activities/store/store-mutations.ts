@@ -43,7 +43,7 @@ export const storeMutations = (
    * If the zone is being destroyed, also deletes its encrypted initial Secrets.
    */
   'store.purge': asActivity(
-    'empty folders of the zone store',
+    'delete the contents of folders in the zone store',
     async ({ zone, prefixes }: PurgeMachineFoldersInput) => {
       const signal = Context.current().cancellationSignal;
       const name = { bucket: zoneStore, key: manifestKey(zone) };

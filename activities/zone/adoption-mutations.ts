@@ -41,7 +41,7 @@ export const adoptionMutations = (
    * Starts or replaces the zone's ZoneWatch workflow with the `selfReplace` settings, or stops it if there are none.
    */
   'zone.watched': asActivity(
-    'start or stop the zone watch',
+    'start or stop the zone watch (automatic machine replacement)',
     async ({ zone, selfReplace, approvedBy }: WatchInput) => {
       const signal = Context.current().cancellationSignal;
       const Key = zoneWatchStoreKey(zone);
@@ -72,7 +72,7 @@ export const adoptionMutations = (
    * ZoneWatch is replaced, because it might come from a restored Temporal database and have outdated settings.
    */
   'zone.revive': asActivity(
-    'recreate the zone watch and schedules',
+    'recreate the zone watch (automatic machine replacement) and the Temporal schedules',
     async ({
       zone,
       environment,

@@ -32,7 +32,7 @@ export const driftQueries = (
 ) => ({
   /** Compares one page of the manifest's resources with AWS, using each resource handler's `describe`. */
   'parts.drift': asActivity(
-    'compare the zone with its manifest',
+    'compare the resources of the zone with its zone manifest',
     async ({ zone, from }: { readonly zone: string; readonly from: number }): Promise<DriftPage> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);

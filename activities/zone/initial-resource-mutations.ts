@@ -53,7 +53,10 @@ async function sealedObjects(
 ): Promise<KubernetesObject[]> {
   const text = await read?.(digest);
   if (text === undefined)
-    throw new NotYet('waiting for a pki worker to deliver the Secrets to the border', 2_000);
+    throw new NotYet(
+      'waiting for the "pki" Temporal worker to deliver the Kubernetes Secrets to the border',
+      2_000,
+    );
   return parseExactJson(text) as KubernetesObject[];
 }
 

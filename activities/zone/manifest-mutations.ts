@@ -82,7 +82,7 @@ export const manifestMutations = (
 
     /** Makes the operation the manifest's only writer, and sets the zone's state. */
     'manifest.hold': asActivity(
-      'take ownership of the manifest',
+      'take ownership of the zone manifest',
       async ({ state, operation, at, ...name }: ManifestChange & { readonly state: ZoneState }) => {
         const { manifest, etag } = await readManifestOrThrow(s3, name, signalOf());
         // Other operations cannot run on a zone that is being created or destroyed.

@@ -21,18 +21,21 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
     readManifestOrThrow(s3, name, Context.current().cancellationSignal);
   return {
     /** Preflight check for a new zone: it must not exist yet, and this worker must be allowed to write its manifest. */
-    'manifest.writable': asActivity('check that the manifest is writable', async (name: S3ObjectLocation) => {
-      const signal = Context.current().cancellationSignal;
-      const existing = await readManifest(s3, name, signal);
-      if (existing !== undefined && existing.manifest.state !== 'destroyed') {
-        const { zone, state } = existing.manifest;
-        throw new ZonewrightError(
-          'Conflict',
-          `Cannot create zone "${zone}": it already exists (state: ${state})`,
-        );
-      }
-      await assertObjectWritable(s3, name, signal);
-    }),
+    'manifest.writable': asActivity(
+      'check that the zone manifest is writable',
+      async (name: S3ObjectLocation) => {
+        const signal = Context.current().cancellationSignal;
+        const existing = await readManifest(s3, name, signal);
+        if (existing !== undefined && existing.manifest.state !== 'destroyed') {
+          const { zone, state } = existing.manifest;
+          throw new ZonewrightError(
+            'Conflict',
+            `Cannot create zone "${zone}": it already exists (state: ${state})`,
+          );
+        }
+        await assertObjectWritable(s3, name, signal);
+      },
+    ),
 
     /** Returns the basic facts about a zone that operations need for planning. */
     'manifest.about': asActivity('read the manifest', async (name: S3ObjectLocation): Promise<ZoneOverview> =>

@@ -22,7 +22,7 @@ export class PendingRequests {
     const before = this.#requests.get(id)?.retryMs;
     const retryMs = before === undefined ? MIN_RETRY_MS : Math.min(2 * before, MAX_RETRY_MS);
     this.#requests.set(id, { at: now, retryMs });
-    if (before !== undefined) console.log(`no response to request ${id} yet; sending it again`);
+    if (before !== undefined) console.log(`no response to credential request ${id} yet; sending it again`);
   }
 
   remove(id: string): void {

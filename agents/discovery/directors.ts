@@ -50,7 +50,8 @@ export class DirectorCache {
         const [, instanceId] =
           /\bDNS:(i-[0-9a-f]+)\./.exec(socket.getPeerCertificate().subjectaltname ?? '') ?? [];
         socket.destroy();
-        if (instanceId === undefined) reject(new Error(`the certificate of ${name} contains no instance id`));
+        if (instanceId === undefined)
+          reject(new Error(`the certificate of ${name} contains no EC2 instance id`));
         else resolve({ name, instanceId, privateIp: host });
       });
       socket.on('error', reject);

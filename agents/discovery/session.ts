@@ -55,7 +55,7 @@ async function runSession(
     await run({ client, signal: ending.signal, fail });
   } finally {
     outer.removeEventListener('abort', stop);
-    ending.abort(new Error('the session has ended'));
+    ending.abort(new Error('the session with the discovery etcd has ended'));
     client.close();
   }
 }
@@ -70,8 +70,8 @@ export async function watchPrefixes(
     prefixes.map(async (prefix) => {
       const watcher = await client.watch().prefix(prefix).create();
       watcher.on('data', onChange);
-      watcher.on('disconnected', () => fail(`watch of ${prefix} was disconnected`));
-      watcher.on('error', (error) => fail(`watch of ${prefix} failed: ${error.message}`, error));
+      watcher.on('disconnected', () => fail(`etcd watch of ${prefix} was disconnected`));
+      watcher.on('error', (error) => fail(`etcd watch of ${prefix} failed: ${error.message}`, error));
       signal.addEventListener('abort', () => void watcher.cancel().catch(() => {}), { once: true });
     }),
   );

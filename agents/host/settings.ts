@@ -10,7 +10,8 @@ export const readMachineConfig = (): MachineConfig =>
 /** Reads an environment variable that the join sets for systemd units. @throws {Error} if it is not set */
 export function requiredEnv(name: string): string {
   const value = process.env[name];
-  if (value === undefined || value === '') throw new Error(`Cannot start: ${name} is not in the environment`);
+  if (value === undefined || value === '')
+    throw new Error(`Cannot start the agent: environment variable ${name} is not set`);
   return value;
 }
 

@@ -40,7 +40,7 @@ export function podRegistrationOf(pod: Pod): PodRegistration | string {
   if (!INSTANCE_NUMBER.test(number)) return `label ${INSTANCE_NUMBER_LABEL} is "${number}"`;
   const set = statefulSetOf(pod);
   if (set === undefined || !new RegExp(`^${service}(-g\\d+)?$`).test(set) || name !== `${set}-${number}`)
-    return `it is not instance ${number} of a StatefulSet of "${service}"`;
+    return `the pod is not instance ${number} of a StatefulSet of "${service}"`;
   if (port === undefined) return `no container has a port "${SERVING_PORT_NAME}"`;
   if (pod.status.podIP === undefined) return 'it has no address';
   return { service, number: Number(number), address: `${pod.status.podIP}:${port.containerPort}` };

@@ -36,18 +36,21 @@ export async function handleRelayRequest(
   const keys = externalHostStoreKeys(zone, id);
   const text = isExternalHostId(id) ? await store.get(keys.invitation) : undefined;
   if (text === undefined)
-    return [410, `${zone} expects no such host: its join has not begun or has failed, or it was removed`];
+    return [
+      410,
+      `${zone} expects no such host: the join of this non-EC2 host has not begun or has failed, or it was removed`,
+    ];
   const invitation = readStored(externalHostInvitationSchema, text, keys.invitation);
   if (from !== invitation.address)
     return [403, `the request came from ${from}, but the join script was issued for a different address`];
   if (key === 'claim') return claim(store, keys.claim, invitation, request);
-  if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'wrong secret for this host'];
+  if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'wrong secret for this non-EC2 host'];
   const own = key.startsWith(RELAYED_STORE_KEYS.prefix) ? key.slice(RELAYED_STORE_KEYS.prefix.length) : '';
   if (body !== undefined && WRITABLE_KEYS.test(own))
     return store.put(invitation.prefix + own, body).then(() => [200, '']);
   const isCommon = key === servicesAuthorityKey({ facts: { storePrefix }, zone });
   if (body !== undefined || !(isCommon || READABLE_KEYS.test(own)))
-    return [403, 'hosts may not access this key'];
+    return [403, 'non-EC2 hosts may not access this key of the zone store'];
   const found = await store.get(isCommon ? key : invitation.prefix + own);
   return found === undefined ? [404, ''] : [200, found];
 }

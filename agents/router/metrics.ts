@@ -9,12 +9,12 @@ export class RouterMetrics {
   readonly #registry = new Registry();
   readonly #current = new Gauge({
     name: 'zonewright_router_current_timestamp_seconds',
-    help: "When the router's configuration last matched all service registrations",
+    help: "Unix time at which the HAProxy router's configuration last matched all service registrations",
     registers: [this.#registry],
   });
   readonly #late = new Gauge({
     name: RENEWAL_OVERDUE_METRIC,
-    help: 'When the renewal of the certificate of a public host name becomes overdue',
+    help: 'Unix time at which the TLS certificate renewal for a public host name becomes overdue',
     labelNames: ['certificate'],
     registers: [this.#registry],
   });

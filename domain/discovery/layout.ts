@@ -47,7 +47,8 @@ export function readServices(entries: readonly Pick<EtcdEntry, 'key' | 'value'>[
   }
   const services = new Map<string, ServiceRoute>();
   for (const [name, { scheme, ...rest }] of drafts) {
-    if (scheme === undefined) problems.push({ key: servicePrefix(name), reason: 'it has no scheme' });
+    if (scheme === undefined)
+      problems.push({ key: servicePrefix(name), reason: 'the service definition has no scheme' });
     else services.set(name, { scheme, ...rest });
   }
   return { services, problems };

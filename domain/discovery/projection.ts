@@ -111,7 +111,10 @@ function addRegistration(
   const routed = current.get(key.service)?.hosts[key.number];
   const [holder, taker] = takesPrecedence(claim, other, routed) ? [claim, other] : [other, claim];
   claims.set(key.number, holder);
-  problems.push({ key: taker.key, reason: `"${holder.key}" has already registered the same instance` });
+  problems.push({
+    key: taker.key,
+    reason: `"${holder.key}" has already registered the same instance of the service`,
+  });
   return undefined;
 }
 

@@ -25,7 +25,8 @@ export function laggingRouters(
   },
 ): LaggingRouters {
   const all = Object.entries(reports);
-  if (all.length === 0) return { waiting: [{ router: '', why: 'the zone has no router' }], silent: [] };
+  if (all.length === 0)
+    return { waiting: [{ router: '', why: 'the zone has no HAProxy router' }], silent: [] };
   const isGivenUp = asked.waitedMs > LEASE_SECONDS * 1_000 + RELOAD_MS;
   const silent = all.filter(([, report]) => report === null).map(([router]) => router);
   const unheard = isGivenUp ? [] : silent.map((router) => ({ router, why: `"${router}" is not reporting` }));
@@ -54,6 +55,6 @@ export const routingProblems = ({
   ),
   ...Object.entries(overfull).map(([service, since]) => overQuotaText(service, since)),
   ...frozen.map(
-    (service) => `all registrations of "${service}" are lost: routers keep its last known instances`,
+    (service) => `all registrations of "${service}" are lost: HAProxy routers keep its last known instances`,
   ),
 ];

@@ -50,7 +50,7 @@ function stateChecks(record: SnapshotRecord, { revision, nonce, keys, hash }: Re
 
 function nonceCheck({ nonce: written, alarms }: SnapshotRecord, found: RestoredState['nonce']): ProofCheck {
   if (written === undefined)
-    return uncompared('nonce', `the source rejected writes before the snapshot: ${alarms.join(', ')}`);
+    return uncompared('nonce', `the source etcd rejected writes before the snapshot: ${alarms.join(', ')}`);
   if (found === undefined)
     return { check: 'nonce', outcome: 'differs', text: `"${written.key}" is not in the snapshot` };
   return compared(

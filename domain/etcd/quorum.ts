@@ -83,7 +83,7 @@ function projectRemoval(members: readonly EtcdMember[], { id }: ChangeOf<'remove
   const leaving = members.find((member) => member.id === id);
   const voters = votersOf(members);
   const now = quorumOf(voters);
-  if (!leaving) return { refusals: [`there is no member ${id}`], during: now, after: now };
+  if (!leaving) return { refusals: [`there is no etcd member ${id}`], during: now, after: now };
   if (leaving.isLearner) return { refusals: [], during: now, after: now };
   const rest = voters.filter((member) => member.id !== id);
   const during = quorumOf(
@@ -127,7 +127,7 @@ function projectPromotion(members: readonly EtcdMember[], { id }: ChangeOf<'prom
   const learner = members.find((member) => member.id === id);
   const voters = votersOf(members);
   const now = quorumOf(voters);
-  if (!learner) return { refusals: [`there is no member ${id}`], during: now, after: now };
+  if (!learner) return { refusals: [`there is no etcd member ${id}`], during: now, after: now };
   if (!learner.isLearner)
     return { refusals: [`${memberLabel(learner)} is already a voting member`], during: now, after: now };
   const during = quorumOf([...voters, { ...learner, healthy: false }]);

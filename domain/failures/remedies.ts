@@ -42,7 +42,10 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
   ],
   [/^Unsupported$/, 'Use an instance type that this availability zone offers'],
   [/^InsufficientFreeAddressesInSubnet$/, 'The subnet is full: remove machines that are no longer needed'],
-  [/^OperationNotPermitted$/, 'Turn off its termination or deletion protection'],
+  [
+    /^OperationNotPermitted$/,
+    'Turn off its termination or deletion protection (an attribute of the AWS resource)',
+  ],
   [/^RequestTimeTooSkewed$/, 'Correct the clock of the computer that sent the request'],
   [
     /^(UnauthorizedOperation|AccessDenied|AuthFailure|RequestExpired|ExpiredToken|InvalidToken|InvalidClientTokenId|InvalidAccessKeyId|UnrecognizedClient|SignatureDoesNotMatch|MissingAuthenticationToken)$/,

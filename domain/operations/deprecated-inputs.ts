@@ -70,7 +70,7 @@ const DEPRECATED_FIELDS: readonly DeprecatedField[] = [
     type: 'ApplyServices',
     path: 'services',
     isOld: isFields,
-    advice: 'pass their hash instead of an object',
+    advice: 'pass the hash of the services instead of an object',
   },
   {
     type: 'EtcdBackupRestore',

@@ -5,7 +5,7 @@ import { timeLimitMsSchema, operationInput, type OperationDefinition } from './d
 export const environmentOperations = {
   CleanUp: {
     summary:
-      'Write a record for each terminated operation, find the resources that those operations left behind, and optionally delete them',
+      'Write an operation record to the zone store for each terminated operation, find the resources that those operations left behind, and optionally delete them',
     conflicts: 'nothing',
     again: 'refused',
     startedBy: ['person', 'schedule'],

@@ -4,7 +4,7 @@ import { operationInput, type OperationDefinition } from './definition.ts';
 
 export const imageOperations = {
   BakeAmi: {
-    summary: 'Bake an image from a source image and a recipe, boot-test it, mark it verified',
+    summary: 'Bake an AMI from a source AMI and a recipe, boot-test it, mark it verified',
     conflicts: 'nothing',
     again: 'shares',
     startedBy: ['person'],

@@ -18,7 +18,7 @@ const removalInput = zoneOperationInput.extend({
   /** Absent if the machine's creation began but no instance id was recorded. */
   instanceId: z
     .string()
-    .regex(/^i-[0-9a-f]+$/, 'the id of an instance')
+    .regex(/^i-[0-9a-f]+$/, 'the id of an EC2 instance')
     .optional(),
   force: z.boolean().default(false),
   drainDeadlineMs,
@@ -29,7 +29,7 @@ const pool = z.number().int().min(0).optional();
 export const nodeOperations = {
   NodeJoin: {
     summary:
-      'Join a machine to a zone: instance, certificates, routes, etcd member, health checks, admission',
+      'Join a machine to a zone: launch it, set up its certificates, routes and etcd member, check its health, make it schedulable',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

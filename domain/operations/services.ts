@@ -25,7 +25,9 @@ export const servicesOperations = {
        * The hash under which the service specifications are stored in the zone store. They can be too large for the
        * workflow's input.
        */
-      services: z.string().regex(/^[0-9a-f]{64}$/, 'the SHA-256 of services in the zone store'),
+      services: z
+        .string()
+        .regex(/^[0-9a-f]{64}$/, 'the SHA-256 of the service definitions uploaded to the zone store'),
       /** Stops services that the file does not name. */
       prune: z.boolean().default(false),
       /** The services to apply. Default: all. */

@@ -28,7 +28,8 @@ export const zoneOperations = {
     }),
   },
   DestroyZone: {
-    summary: 'Destroy a zone in the reverse order of its plan, and verify that nothing is left',
+    summary:
+      'Destroy a zone by deleting its resources in reverse order of creation, and verify that nothing is left',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -76,7 +77,8 @@ export const zoneOperations = {
     }),
   },
   WipeZone: {
-    summary: 'Remove every resource that is tagged with a zone whose manifest is lost',
+    summary:
+      'Remove every resource that is tagged with a zone whose zone manifest (resource inventory) is lost',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -85,7 +87,8 @@ export const zoneOperations = {
     input: zoneOperationInput,
   },
   AdoptZone: {
-    summary: 'Take over a zone after its Temporal state was lost, and fence off all earlier operations',
+    summary:
+      'Take over a zone after its Temporal state was lost, and block all earlier operations from changing it',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -117,7 +120,8 @@ export const zoneOperations = {
     }),
   },
   CheckDrift: {
-    summary: "Compare a zone's actual resources with its manifest, without changing anything",
+    summary:
+      "Compare a zone's actual resources with those recorded in its zone manifest, without changing anything",
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person', 'schedule', 'watch'],

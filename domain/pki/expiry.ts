@@ -55,7 +55,7 @@ function expiryOf({ kind, name, notBefore, notAfter }: CertificateValidity, now:
 }
 
 const REMEDIES: Readonly<Record<CertificateKind, string>> = {
-  machine: 'check that the "pki" worker runs, then reboot or replace the machine',
+  machine: 'check that the "pki" Temporal worker runs, then reboot or replace the machine',
   ca: 'CAs are not renewed, so move to a new zone',
   'zone-proxy': 'replace the files "zoneProxy.certFile" and "zoneProxy.keyFile"',
 };

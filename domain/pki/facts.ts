@@ -13,7 +13,7 @@ export const machineFactsSchema = z.strictObject({
   domain: z.string().min(1),
   role: z.enum(MACHINE_ROLES),
   slot: z.number().int().min(0),
-  instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an instance'),
+  instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an EC2 instance'),
   privateIp: z.ipv4(),
   /** The Kubernetes Service range. Its first address belongs to the `kubernetes` Service. */
   serviceCidr: z.cidrv4(),

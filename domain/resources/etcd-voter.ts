@@ -13,6 +13,6 @@ export const etcdVoter = defineResourceKind({
   /** `id` is the etcd member id. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
-  waitsFor: 'the member to start and to catch up',
+  waitsFor: 'the etcd member to start and to catch up',
   actions: [],
 });

@@ -240,7 +240,7 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
       await assert.rejects(fill(), /database space exceeded/);
       await assertPartlyProven(
         await takeOther('full'),
-        /^nonce: the source rejected writes .*: NOSPACE on member \d+$/,
+        /^nonce: the source etcd rejected writes .*: NOSPACE on member \d+$/,
       );
       // Use a new client: the first one backs off after its rejected write.
       const client = connectEtcd(other.access, other.access.endpoints);

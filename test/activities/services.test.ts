@@ -189,7 +189,7 @@ suite('services on a real API server and etcd', () => {
     await route('b', [1, 2, 3, 4], { revision: 1 });
     await assert.rejects(
       generations().delete(input),
-      /waiting for routers: router of i-0b0 is at \d+, not yet/,
+      /waiting for routers: HAProxy router of i-0b0 is at \d+, not yet/,
     );
     assert.deepEqual(await isWithdrawn('b', 2), [false, false]);
     await route('b', [1, 2, 3, 4]);
@@ -198,7 +198,7 @@ suite('services on a real API server and etcd', () => {
     await write('/projector/frozen/b', undefined);
     await assert.rejects(generations().delete(input), /deregistering b-g2/);
     assert.deepEqual(await isWithdrawn('b', 2), [true, true]);
-    const stillRegistered = /b-g2: still registered with routers/;
+    const stillRegistered = /b-g2: still registered with HAProxy routers/;
     await assert.rejects(generations().delete(input), stillRegistered);
     // Pods that the controller creates from now on start out deregistered.
     const { spec: setSpec } = await api().apps.readNamespacedStatefulSet({
@@ -217,7 +217,7 @@ suite('services on a real API server and etcd', () => {
     await assert.rejects(generations().delete(input), /b-g2: draining until \S+$/);
     await assert.rejects(
       generations().delete(input),
-      /b-g2: draining until .*: router of i-0b0 is at \d+, not yet/,
+      /b-g2: draining until .*: HAProxy router of i-0b0 is at \d+, not yet/,
     );
     assert.equal((await readStatefulSet(api(), 'b', 2))?.isLeaving, false);
     await route('b', [1, 2]);
@@ -269,7 +269,7 @@ suite('services on a real API server and etcd', () => {
     // Their nodes have not seen the mark yet. Clearing it now would race with the pending deregistration.
     await assert.rejects(
       withdrawals().delete(input),
-      /waiting for routers to drop c@1, c@2 before registering them again/,
+      /waiting for HAProxy routers to drop c@1, c@2 before registering them again/,
     );
     assert.deepEqual(await isWithdrawn('c', 1), [true, true, false]);
     await route('c', [3, 4]);
@@ -383,7 +383,7 @@ suite('services on a real API server and etcd', () => {
     await route('shop', [1]);
     await assert.rejects(
       reached(),
-      /until routers load the definition of "shop": the border agent has not written/,
+      /until HAProxy routers load the definition of "shop": the border agent has not written/,
     );
     const reason = 'port 5432 is that of service "old"';
     await write('/projector/problems', JSON.stringify([{ key: definitionKey('shop'), reason }]));

@@ -98,7 +98,7 @@ suite('node router', { timeout: 120_000 }, () => {
     }, 'the border routes to both');
     assert.match(
       outdatedRouters(late).join(),
-      new RegExp(`^router of ${node} is at \\d+, not yet at revision`),
+      new RegExp(`^HAProxy router of ${node} is at \\d+, not yet at revision`),
     );
     assert.equal(undrainedRouters(late, late.revision).length, 1);
     const { nodeRouters } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));

@@ -90,7 +90,7 @@ const CASES: readonly Case[] = [
   { members: 'VVVVvvv', change: remove(6), after: [4, 4, 6] },
   { members: 'VVVVVVV', change: remove(6), after: [6, 4, 6] },
   // Unknown members and learners.
-  { members: 'VVV', change: remove(7), because: [/^there is no member 7$/] },
+  { members: 'VVV', change: remove(7), because: [/^there is no etcd member 7$/] },
   { members: 'VL', change: remove(1), after: [1, 1, 1] },
   { members: 'Vl', change: remove(1), after: [1, 1, 1] },
   { members: 'Vn', change: remove(1), after: [1, 1, 1] },
@@ -131,7 +131,7 @@ const CASES: readonly Case[] = [
   { members: 'VVvL', change: promote(3), after: [3, 3, 4], keptDuring: false },
   { members: 'VvL', change: promote(2), because: [LOST] },
   { members: 'VV', change: promote(1), because: [/"director-1" is already a voting member/] },
-  { members: 'VV', change: promote(5), because: [/^there is no member 5$/] },
+  { members: 'VV', change: promote(5), because: [/^there is no etcd member 5$/] },
   { members: 'VVVVVVVL', change: promote(7), because: [/already has 7 voting members/] },
 ];
 

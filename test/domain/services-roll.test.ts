@@ -123,7 +123,7 @@ test('a roll is refused if its version is already running, or if it has no worke
   });
   assert.throws(
     () => planRoll(nowhere),
-    /scheduling_group: "none" — expected a group that has workers: one of front/,
+    /scheduling_group: "none" — expected a group that has worker nodes: one of front/,
   );
   assert.throws(() => planRoll(request({ workers: [] })), InvalidInput);
   const empty = { ...services()['web']!, containers: [], public_endpoints: [] };

@@ -204,11 +204,11 @@ export function rollText(plan: RollPlan): string {
       ? `  unit       ${service}@.service of the machines' image`
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
     `  nodes      ${placementNodesText(placement)}${currentNodesSuffix(placement, placedAt)}`,
-    `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
+    `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`,
     ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, generated on each node`),
     ...secretLines(spec).map((line) => `  ${line}`),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
-    `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask first; lower min_available to allow evictions'}`,
+    `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
   ].join('\n');
 }
@@ -231,7 +231,7 @@ function assertEnoughWorkers(
   if (group === undefined) refuse(value, 'a zone with workers');
   const groups = [...new Set(workers.flatMap((worker) => worker.groups))].toSorted();
   const known = groups.length > 0 ? `one of ${groups.join(', ')}` : '"workers[].groups" of the zone file';
-  refuse(group, `a group that has workers: ${known}`);
+  refuse(group, `a group that has worker nodes: ${known}`);
 }
 
 /** Host paths that containers can read in every zone: programs, libraries, and the folders meant for services. */

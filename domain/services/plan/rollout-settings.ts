@@ -97,7 +97,7 @@ function surgeLimitsOf(
 export function assertGateHasServer(service: string, { gate }: ServiceStrategy = {}): void {
   if (gate === undefined || gate.prometheus !== undefined) return;
   const expected =
-    'the URL of a Prometheus server that sees all requests; a zone has its own only with "monitoring" and a single border';
+    'the URL of a Prometheus server that sees all requests; a zone has its own Prometheus only with "monitoring" and a single border';
   const path = `${service}.strategy.gate.prometheus`;
   throw new InvalidInput(`service "${service}"`, [{ path, value: undefined, expected }]);
 }
@@ -205,7 +205,7 @@ export function planSurgeSteps(
   }
   if (moves.length <= MAX_MOVES) return moves;
   const least = Math.ceil(count / (MAX_MOVES / 2 - 1)) - missing;
-  throw refuse(`at least ${least}: a roll can have at most ${MAX_MOVES} start and stop steps`);
+  throw refuse(`at least ${least}: a rolling update can have at most ${MAX_MOVES} start and stop steps`);
 }
 
 export const totalInstances = (some: readonly Pick<Generation, 'count'>[]): number =>

@@ -77,7 +77,7 @@ export const containerSchema = z.strictObject({
     .optional()
     .meta({
       deprecated: true,
-      description: 'Deprecated: has no effect. Most options have an attribute of their own.',
+      description: 'Deprecated: has no effect. Most Docker options have an attribute of their own.',
     }),
   args: z
     .union([z.array(z.string()), z.string()])
@@ -129,13 +129,15 @@ export const publicEndpoint = z.strictObject({
   }),
   type: discovery
     .optional()
-    .meta({ description: 'Has no effect: routers always send traffic to the instances that are serving.' }),
+    .meta({
+      description: 'Has no effect: HAProxy routers always send traffic to the instances that are serving.',
+    }),
   port: port.meta({
     description: 'The container port to route to. With scheme "tcp", borders listen on the same port.',
   }),
   scheme: z.enum(['http', 'https', 'tcp'], { error: '"http", "https" or "tcp"' }).optional().meta({
     description:
-      'The protocol from the router to the service. An "https" endpoint needs a server certificate in "service_credentials", and is published only in zones with HTTPS. Default: https.',
+      'The protocol from the HAProxy router to the service. An "https" endpoint needs a server certificate in "service_credentials", and is published only in zones with HTTPS. Default: https.',
   }),
   enable_sso_proxy: z.boolean().optional().meta({
     description:
