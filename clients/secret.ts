@@ -13,7 +13,10 @@ export function readSecretFromEnv(env: ProcessEnvironment, name: string): string
   const file = env[`${name}_FILE`];
   if (!file) return env[name]?.trim() || undefined;
   if (!existsSync(file)) {
-    throw new ClientError(EXIT.usage, `Cannot read "${file}", which ${name}_FILE names: it does not exist`);
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot read "${file}", which ${name}_FILE names: the file does not exist`,
+    );
   }
   return readFileSync(file, 'utf8').trim() || undefined;
 }

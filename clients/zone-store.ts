@@ -62,7 +62,7 @@ async function locationProblem(
 async function versioning({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
   const { Status: value = 'never enabled' } = await s3.send(new GetBucketVersioningCommand({ Bucket }));
   const expected = 'Enabled, because backups are identified by their object version';
-  return value === 'Enabled' ? undefined : { path: 'versioning of the store', value, expected };
+  return value === 'Enabled' ? undefined : { path: 'versioning of the zone store bucket', value, expected };
 }
 
 async function publicAccess({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
@@ -71,7 +71,7 @@ async function publicAccess({ s3 }: S3, Bucket: string): Promise<InputIssue | un
   const { BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets } = block;
   if (BlockPublicAcls && IgnorePublicAcls && BlockPublicPolicy && RestrictPublicBuckets) return undefined;
   const expected = 'all four settings that block public access';
-  return { path: 'public access to the store', value: block, expected };
+  return { path: 'public access to the zone store bucket', value: block, expected };
 }
 
 /** Checks that the bucket has default encryption. AWS has had it since 2023, but S3-compatible stores might not. */
@@ -81,7 +81,7 @@ async function encryption({ s3 }: S3, Bucket: string): Promise<InputIssue | unde
   if (Rules.some(({ ApplyServerSideEncryptionByDefault: by }) => by?.SSEAlgorithm !== undefined))
     return undefined;
   const expected = 'a default encryption rule, with an S3-managed or KMS key';
-  return { path: 'encryption of the store', value: 'none', expected };
+  return { path: 'encryption of the zone store bucket', value: 'none', expected };
 }
 
 /** Checks that the bucket policy requires TLS. Not called for an HTTP endpoint (the sandbox), which it would block. */
@@ -94,7 +94,11 @@ async function transport({ s3 }: S3, Bucket: string): Promise<InputIssue | undef
   });
   if (refusesPlain) return undefined;
   const expected = 'a statement that denies requests with "aws:SecureTransport": "false"';
-  return { path: 'policy of the store', value: Policy === undefined ? 'none' : Statement, expected };
+  return {
+    path: 'policy of the zone store bucket',
+    value: Policy === undefined ? 'none' : Statement,
+    expected,
+  };
 }
 
 /** Maps the 404 that S3 returns for an unset bucket setting to an empty result. */

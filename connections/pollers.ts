@@ -56,7 +56,7 @@ export function queuesWithWaitingTasks({ taskQueue, raw }: Described, sinceMs = 
 export const noPollerError = (queue: string): ClientError =>
   new ClientError(EXIT.failed, `No Temporal worker is polling task queue "${queue}"`, {
     expectation:
-      'a running worker for this queue; in the sandbox, "zonewright sandbox up" restarts stopped workers',
+      'a running Temporal worker for this task queue; in the sandbox, "zonewright sandbox up" restarts stopped workers',
   });
 
 /** The worker version that a workflow is pinned to; undefined if it upgrades automatically. */
@@ -86,8 +86,8 @@ export async function versionsWithoutWorkers(client: Client, queue: string): Pro
 /** Explains the effect of a version having no worker, and how to fix it. */
 export const missingWorkerAdvice = ({ version, state }: WorkerVersion): string =>
   state === 'current'
-    ? `new operations cannot start; start a worker of version ${version}, or choose another with "zonewright workers promote"`
-    : `its open operations cannot continue; start a worker of version ${version} until it has drained`;
+    ? `new operations cannot start; start a Temporal worker of version ${version}, or choose another with "zonewright workers promote"`
+    : `its open operations cannot continue; start a Temporal worker of version ${version} until it has drained`;
 
 async function currentVersion(client: Client): Promise<string | undefined> {
   return (await workerVersions(client)).versions.find(({ state }) => state === 'current')?.version;

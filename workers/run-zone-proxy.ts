@@ -23,7 +23,10 @@ export async function run(): Promise<never> {
   const context = loadContext();
   const { zoneProxy, temporal, store } = context;
   if (zoneProxy === undefined) {
-    throw new ClientError(EXIT.usage, `cannot open the proxy: context "${context.name}" has no "zoneProxy"`);
+    throw new ClientError(
+      EXIT.usage,
+      `cannot start the zone proxy: context "${context.name}" has no "zoneProxy"`,
+    );
   }
   const { connection } = await connectTemporal(context);
   const s3 = new S3Client({

@@ -34,12 +34,15 @@ export async function checkFence(
   signal: AbortSignal,
 ): Promise<void> {
   if (fence === undefined) return;
-  if (readFence === undefined) throw new TypeError(`Cannot ${action}: this worker cannot read fences`);
+  if (readFence === undefined)
+    throw new TypeError(
+      `Cannot ${action}: this Temporal worker cannot read fences (the fencing tokens of zone locks)`,
+    );
   const current = await readFence(fence.zone, signal);
   if (current && isFenceValid(current, fence)) return;
   throw new ZonewrightError(
     'Fenced',
-    `Cannot ${action}: "${holderOf(fence)}" has lost its lease on zone "${fence.zone}" (fence ${numberOf(fence)}); ${describeHolder(current)}`,
+    `Cannot ${action}: operation "${holderOf(fence)}" has lost its lock on zone "${fence.zone}" (fencing token ${numberOf(fence)}); ${describeHolder(current)}`,
     { details: { fence } },
   );
 }
@@ -49,10 +52,10 @@ const numberOf = ({ number, turn }: Fence): string =>
   `${number}${turn ? `, shared lock ${turn.number}` : ''}`;
 
 function describeHolder(current: CurrentLease | undefined): string {
-  if (current === undefined) return 'the fence no longer exists';
+  if (current === undefined) return "the zone's lock no longer exists in the zone store";
   return current.operation === ''
     ? 'the zone is now unlocked'
-    : `"${current.operation}" now holds the lock (fence ${current.number})`;
+    : `"${current.operation}" now holds the lock (fencing token ${current.number})`;
 }
 
 /** The longest that a Temporal worker's request can take before it times out, unless configured higher. */
@@ -80,7 +83,7 @@ export function createLeaseCheck(readFence: ReadFence | undefined, lease: Lease)
     const operation = 'none' in lease ? lease.none : holderOf(lease);
     throw new ZonewrightError(
       'Fenced',
-      `Cannot send ${request} for "${key}": "${operation}" has no lease on zone "${zone}"`,
+      `Cannot send ${request} for "${key}": operation "${operation}" has no lock on zone "${zone}"`,
     );
   };
 }

@@ -42,7 +42,7 @@ export const etcdBackupHandler = (
         ref: { id: folder },
         owned: ownsObject(owner, object),
         attempt: attemptThatWroteObject(object),
-        mismatch: isClaim ? [] : ['its claim object differs from the plan'],
+        mismatch: isClaim ? [] : ['the S3 object that reserves the backup folder differs from the plan'],
       },
     ];
   },

@@ -94,7 +94,7 @@ async function inspect(access: EtcdAccess, endpoint: string, revision: string): 
   try {
     const { header, dbSize, version } = await client.maintenance.status();
     if (BigInt(header.revision) < BigInt(revision))
-      throw new Error(`it is at revision ${header.revision}, expected at least ${revision}`);
+      throw new Error(`it is at etcd revision ${header.revision}, expected at least ${revision}`);
     const { members } = await client.cluster.memberList({});
     const member = members.find(({ ID }) => ID === status.id)?.name ?? '';
     const source = { member, memberId: status.id, clusterId: header.cluster_id, version };
@@ -123,7 +123,10 @@ export async function readStateAtRevision(
     ];
     return { lastRevision: header.revision, keys, hash };
   } catch (error) {
-    throw new NotYet(`waiting for the hash of ${endpoint}: ${(error as Error).message}`, DELAY_MS);
+    throw new NotYet(
+      `waiting for the key-value hash of etcd member ${endpoint}: ${(error as Error).message}`,
+      DELAY_MS,
+    );
   }
 }
 

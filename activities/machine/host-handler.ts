@@ -78,7 +78,7 @@ export const externalHostHandler = (
     if (!isLate) return `waiting until ${formatTime(expiresAt)} for the join script to be run on ${address}`;
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot join the host at ${address}: its token expired unused at ${formatTime(expiresAt)}`,
+      `Cannot join the host at ${address}: its join token expired unused at ${formatTime(expiresAt)}`,
     );
   },
 });

@@ -112,7 +112,7 @@ export function securityGroupRulesHandler({
       if (rules.length === 0) return [];
       const planned = new Set(plannedRules(plan).map(securityGroupRuleKey));
       const unplanned = rules.map(securityGroupRuleKey).filter((key) => !planned.has(key));
-      const mismatch = unplanned.map((key) => `rule "${key}" is not planned`);
+      const mismatch = unplanned.map((key) => `security group rule "${key}" is not planned`);
       const existing = new Set(rules.map(securityGroupRuleKey));
       const lacks = [...planned].filter((key) => !existing.has(key)).map((key) => `rule "${key}"`);
       return [

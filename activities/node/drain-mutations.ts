@@ -121,7 +121,7 @@ export const drainMutations = (access: ServicesAccess) => ({
     if (hasChanged || ready !== known.ready)
       return { state: 'left', ready, blocked, ...(until === undefined ? {} : { until }) };
     const why = [
-      ...(until === undefined ? [] : [`some may take until ${formatTime(until)} to terminate`]),
+      ...(until === undefined ? [] : [`some pods may take until ${formatTime(until)} to terminate`]),
       ...(blocked.length > 0 ? [blockedPodsText(blocked)] : []),
     ];
     throw new NotYet(

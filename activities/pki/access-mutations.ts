@@ -38,7 +38,7 @@ export const accessMutations = (
    * record. A retry returns and records the same certificates.
    */
   'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<UserAccessCertificates> => {
-    const request = parse(accessRequestSchema, raw, 'the request for access');
+    const request = parse(accessRequestSchema, raw, 'the request for access to the zone');
     const { info, cancellationSignal: signal } = Context.current();
     const aws = await callerOf(clients.sts, request, signal);
     const [person, { may } = { may: undefined }] =

@@ -25,7 +25,9 @@ export const machineStoreKeys = ({ roleId, instanceId, storePrefix }: Plan) =>
   machineKeys(`${roleId}:${instanceId}`, storePrefix);
 
 export const machineCertificateProfiles = (plan: Plan): readonly CertificateProfile[] =>
-  certificateProfiles(parse(machineFactsSchema, plan.facts, `the facts of machine "${plan.instanceId}"`));
+  certificateProfiles(
+    parse(machineFactsSchema, plan.facts, `the description of machine "${plan.instanceId}"`),
+  );
 
 /**
  * Reads the initial CSRs of a new machine.

@@ -50,7 +50,7 @@ export function serviceCertificateProfiles(
   services: readonly PlacedService[],
 ): readonly CertificateProfile[] {
   if (services.length === 0) return [];
-  const host = parse(machineFactsSchema, facts, `the facts of machine "${instanceId}"`);
+  const host = parse(machineFactsSchema, facts, `the description of machine "${instanceId}"`);
   return services.flatMap(({ service, recorded }) =>
     credentialsOf(recorded).flatMap((credentials) =>
       certificateProfilesOfService(host, service, credentials),

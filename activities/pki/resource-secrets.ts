@@ -36,7 +36,7 @@ export async function deliverResourceSecrets(
   const stored = await readObject(s3, name, signal, 3 * MAX_SEALED_BYTES);
   if (stored === undefined) return;
   const text = await unseal(kms, parseObjectJson(stored.text, name), `${bucket}/${name.key}`, signal);
-  const entries = readStored(resourceSecretsSchema, text, `the sealed text of "${name.key}"`);
+  const entries = readStored(resourceSecretsSchema, text, `the encrypted content of "${name.key}"`);
   const values: SecretValues = (facts?.resources ?? []).flatMap(({ digest }) => {
     const value = entries[digest];
     return value === undefined ? [] : [{ name: digest, version: '', value }];

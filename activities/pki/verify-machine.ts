@@ -32,11 +32,11 @@ export async function verifyMachineIdentity(
 ): Promise<void> {
   const { manifest } = await readManifestOrThrow(s3, { bucket: plan.bucket, key: manifestKey(zone) }, signal);
   if (manifest.operation !== operation)
-    throw foreign(plan, `zone "${zone}" is held by "${manifest.operation ?? ''}"`);
+    throw foreign(plan, `zone "${zone}" is held by operation "${manifest.operation ?? ''}"`);
   const { profileName, ...expected } = expectedIdentity(manifest, step, plan);
   const { roleId, authorities, role, facts } = plan;
   if (!isDeepStrictEqual({ roleId, authorities, role, facts }, expected))
-    throw foreign(plan, `the request does not match the manifest of zone "${zone}"`);
+    throw foreign(plan, `the certificate request does not match the manifest of zone "${zone}"`);
   // A non-EC2 host cannot be looked up. It can only have uploaded its CSRs with its join token, from its own address.
   if (isExternalHostId(plan.instanceId) && role === 'worker') return;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
@@ -57,7 +57,7 @@ function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: stri
   const refs = resourceRefsByStep(made);
   const instanceId = refs.get(instanceStep(name))?.id;
   if (machine === undefined || step !== certificatesStep(name) || instanceId !== plan.instanceId)
-    throw foreign(plan, `the manifest of zone "${zone}" does not list it for step "${step}"`);
+    throw foreign(plan, `the manifest of zone "${zone}" does not list the instance for step "${step}"`);
   const { role, slot } = machine;
   const privateIp =
     isExternalHostId(instanceId) && role === 'worker'

@@ -28,7 +28,7 @@ export const START_OPTIONS: readonly StartOption[] = [
   {
     name: 'reason',
     value: '<text>',
-    about: 'reason for the operation, saved in its record',
+    about: 'reason for the operation, saved in the operation record',
     input: (reason) => ({ reason }),
   },
   {

@@ -110,7 +110,7 @@ function requestOf(
   const hasNoResourceChanges =
     rules.length + moves.length + plan.labels.length === 0 && (plan.watch ?? plan.tags) === undefined;
   const machines = hasNoResourceChanges
-    ? `${domain} needs no changes: its manifest matches the file; "zonewright zone drift ${zone}" compares the manifest with AWS`
+    ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
     : updatePlanText(plan, manifest, consequences);
   const isDone = hasNoResourceChanges && isEqualJson(manifest.spec, wanted.spec);
   return operationRequest({

@@ -173,7 +173,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
     EXIT.refused,
     `Cannot list the volumes of "${zone}": its Temporal worker is not responding or runs an older release`,
     {
-      expectation: 'a response from the worker, or --lose-volumes',
+      expectation: "a response from the zone's Temporal worker, or --lose-volumes",
     },
   );
 }

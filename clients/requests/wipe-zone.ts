@@ -37,7 +37,7 @@ export async function prepareWipeZone(
     hash: found.hash,
     input: { ...lost, bucket },
     ...(found.count === 0 ? { already: { zone, removed: 0 } } : {}),
-    done: ({ removed }) => `${zone} is wiped: ${removed} removed, nothing is left`,
+    done: ({ removed }) => `${zone} is wiped: ${removed} removed, nothing is left in AWS`,
   });
 }
 

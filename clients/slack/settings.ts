@@ -42,7 +42,7 @@ export function slackSettings(env: ProcessEnvironment = process.env): SlackSetti
 function deliveryOf(env: ProcessEnvironment): SlackTransport {
   const appToken = readSecretFromEnv(env, 'SLACK_APP_TOKEN');
   if (appToken !== undefined) return { kind: 'socket', appToken };
-  const expected = 'the signing secret of the app, or SLACK_APP_TOKEN for socket mode';
+  const expected = 'the signing secret of the Slack app, or SLACK_APP_TOKEN for socket mode';
   const signingSecret = required(env, 'SLACK_SIGNING_SECRET', expected);
   const port = Number(env['ZONEWRIGHT_SLACK_PORT'] || 3000);
   if (Number.isInteger(port) && port >= 0 && port < 65_536) return { kind: 'http', port, signingSecret };

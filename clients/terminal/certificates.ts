@@ -18,7 +18,7 @@ export function certificateLines(certificates: ZoneCertificates): string[] {
     ...(rows.length === 0 ? [] : [formatTable(['certificates', 'first to expire', 'on', 'days left'], rows)]),
     ...expiryProblems(certificates, 'expiring').map((problem) => `warning: ${problem}`),
     ...unchecked.slice(0, MOST_UNCHECKED).map((reason) => `expiry not checked: ${reason}`),
-    ...(more > 0 ? [`expiry not checked: ${more} more`] : []),
+    ...(more > 0 ? [`expiry not checked: ${more} more sources of certificates`] : []),
   ];
   return lines.length === 0 ? [] : ['', ...lines];
 }

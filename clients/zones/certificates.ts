@@ -84,7 +84,7 @@ function certificatesIn(
   const { facts } = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   // Skip certificates that may safely expire: the bootstrap certificate, and those of services that left the node.
   const lasting = certificateProfiles(
-    parseStored(machineFactsSchema, facts, `the facts of ${machine}`),
+    parseStored(machineFactsSchema, facts, `the description of machine ${machine}`),
   ).filter(({ neededUntil }) => neededUntil === undefined);
   const found = lasting.flatMap(({ id }) => {
     const pem = certificates[id];

@@ -22,7 +22,12 @@ export const readEnvironmentRecord = (
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
 ): Promise<EnvironmentRecord | undefined> =>
-  readDocument(aws, { bucket, key: ENVIRONMENT_KEY }, environmentRecordSchema, 'record of the environment');
+  readDocument(
+    aws,
+    { bucket, key: ENVIRONMENT_KEY },
+    environmentRecordSchema,
+    'record of the environment in the zone store',
+  );
 
 /** Lists all record sets of a hosted zone. */
 export const listRecordSets = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZoneId: string) =>

@@ -142,7 +142,7 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
       tooLargeInline.push(path);
     total += json.length + path.length + 32;
     if (total <= MAX_RENDERED_BYTES) continue;
-    const expected = `at most ${MAX_RENDERED_BYTES / 2 ** 20} MiB in one entry`;
+    const expected = `at most ${MAX_RENDERED_BYTES / 2 ** 20} MiB in one entry of "resources"`;
     throw new InvalidInput(name, [
       ...issues,
       { path, value: `${total} bytes including this object`, expected },

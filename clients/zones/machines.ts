@@ -53,7 +53,7 @@ export function findMachine(manifest: ZoneManifest, name: string): ZoneMachine {
   );
   if (found !== undefined) return found;
   throw new ClientError(EXIT.usage, `Cannot find node "${name}" in zone "${manifest.zone}"`, {
-    expectation: `one of ${machines.map(({ machine }) => machine).join(', ')}, or the id of its instance`,
+    expectation: `one of ${machines.map(({ machine }) => machine).join(', ')}, or the id of its EC2 instance`,
   });
 }
 

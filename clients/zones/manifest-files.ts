@@ -28,7 +28,7 @@ export async function readKubernetesManifests(path: string, folder: string): Pro
   const reads = files.map((file) => async () => {
     const name = isUrl ? file : relative(folder, file);
     const bytes = await (isUrl ? download(file) : readBytes(file)).catch((cause: Error) => {
-      const expected = `a manifest that can be read: ${cause.message}`;
+      const expected = `a Kubernetes manifest that can be read: ${cause.message}`;
       throw new InvalidInput(name, [{ path: 'path', value: name, expected }], { cause });
     });
     const documents = parseManifests(decodeManifest(bytes), name);

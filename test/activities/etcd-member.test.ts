@@ -140,7 +140,7 @@ suite('etcd membership', { timeout: 180_000 }, () => {
     const fenced = asMutations(etcdMemberMutations(lookUpAccess()), permits);
     await assert.rejects(
       inActivity(() => fenced['etcd.remove']({ ...named(place(2)), lease: stale })),
-      { type: 'Fenced', message: /has lost its lease on zone "zone03"/ },
+      { type: 'Fenced', message: /has lost its lock on zone "zone03"/ },
     );
     assert.equal(await memberSummary(), 'V0 V1 r');
     const removed = () => remove(2);

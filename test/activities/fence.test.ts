@@ -54,7 +54,7 @@ suite('fences', () => {
     await assert.rejects(documents().delete(input), (error: Error) => {
       assert.match(
         error.message,
-        /^Cannot send DeleteObject: "operation-3" has lost its lease on zone "zone1" \(fence 3\); "operation-4" now holds the lock/,
+        /^Cannot send DeleteObject: operation "operation-3" has lost its lock on zone "zone1" \(fencing token 3\); "operation-4" now holds the lock/,
       );
       return isFenced(error);
     });
@@ -85,7 +85,7 @@ suite('fences', () => {
 
   test('refuses mutations if the fence is missing or the worker cannot read fences', async () => {
     await assert.rejects(documents().create(inputOf('zone3', 1)), (error: Error) => {
-      assert.match(error.message, /the fence no longer exists/);
+      assert.match(error.message, /the zone's lock no longer exists in the zone store/);
       return isFenced(error);
     });
     const handler = storeDocumentHandler(cloud.clients, { bucket });
@@ -93,7 +93,7 @@ suite('fences', () => {
       ...SETTINGS,
       permits: cachedLeaseChecks(undefined),
     });
-    await assert.rejects(blind.create(inputOf('zone3', 1)), /this worker cannot read fences/);
+    await assert.rejects(blind.create(inputOf('zone3', 1)), /this Temporal worker cannot read fences/);
   });
 
   test('needs no lease for a resource outside any zone', async () => {

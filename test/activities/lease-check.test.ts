@@ -26,7 +26,7 @@ suite('the lease check before a mutation', () => {
     }, carried);
   const isFenced = {
     name: 'Fenced',
-    message: /^Cannot send TerminateInstances: "roll\.1" has lost its lease/,
+    message: /^Cannot send TerminateInstances: operation "roll\.1" has lost its lock/,
   };
 
   test('caches a fence read until its TTL expires', async () => {
@@ -81,7 +81,7 @@ suite('the lease check before a mutation', () => {
     ] as const)
       await assert.rejects(leaseCheckFor(carried)('PutObject', key), {
         name: 'Fenced',
-        message: /has no lease on/,
+        message: /has no lock on/,
       });
     await leaseCheckFor(lease)('PutObject', manifest.replace('04', '03'));
     await leaseCheckFor({ none: 'backup.1' })('PutObject', 'zones/zone03/backups/1/snapshot.db');
@@ -95,7 +95,7 @@ suite('the lease check before a mutation', () => {
     await leaseCheckFor(carried)('PutObject', 'zones/zone03/services.json');
     await leaseCheckFor(carried)('PutObject', 'zones/zone03/revisions/api.json');
     await assert.rejects(leaseCheckFor(carried)('PutObject', 'zones/zone03/manifest.json'), {
-      message: /"roll-api\.1" has no lease on/,
+      message: /"roll-api\.1" has no lock on/,
     });
     for (const other of [
       { ...holder, over: 'now' },
@@ -103,7 +103,7 @@ suite('the lease check before a mutation', () => {
     ]) {
       store.now = { ...lease, holders: [other] };
       await assert.rejects(leaseCheckFor(carried)(REQUEST), {
-        message: /"roll-api\.1" has lost its lease on zone "zone03" \(fence 3, shared lock 2\)/,
+        message: /"roll-api\.1" has lost its lock on zone "zone03" \(fencing token 3, shared lock 2\)/,
       });
     }
   });

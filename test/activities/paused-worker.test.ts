@@ -106,7 +106,7 @@ suite('a paused Temporal worker', () => {
     await sleep(FENCE_CHECK_TTL_MS + 100);
     worker.kill('SIGCONT');
     for (const [at, outcome] of (await performed).entries())
-      assert.match(outcome, /^Fenced: .*"roll\.1" has lost its lease/, orders[at]?.activity);
+      assert.match(outcome, /^Fenced: .*"roll\.1" has lost its lock/, orders[at]?.activity);
     assert.equal(await snapshotState(), before);
   };
 

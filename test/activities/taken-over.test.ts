@@ -58,14 +58,14 @@ suite('a lease that another operation has taken over', () => {
   });
 
   const permits = () => cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
-  const isFenced = { name: 'Fenced', message: /"roll\.1" has lost its lease/ };
+  const isFenced = { name: 'Fenced', message: /"roll\.1" has lost its lock/ };
 
   test('every activity either checks its lease or is read-only', async () => {
     const { queries, mutations } = everyActivity(clients, settings);
     const outcomeOf = (entry: [string, Activity]) =>
       changeWithin(entry, lease, () => assertMayMutate('TerminateInstances'));
     for (const entry of Object.entries(mutations))
-      assert.match(await outcomeOf(entry), /^Fenced: .*"roll\.1" has lost its lease/, entry[0]);
+      assert.match(await outcomeOf(entry), /^Fenced: .*"roll\.1" has lost its lock/, entry[0]);
     for (const entry of Object.entries(queries))
       assert.match(await outcomeOf(entry), /is read-only$/, entry[0]);
   });
@@ -94,7 +94,7 @@ suite('a lease that another operation has taken over', () => {
     await assert.rejects(withMutationGuard(permits()(lease), remove), isFenced);
     const etcd = connectEtcd({ endpoints: [], ...files }, ['https://127.0.0.1:1']);
     const put = async () => etcd.put('key').value('value');
-    await assert.rejects(withMutationGuard(permits()(lease), put), /"roll\.1" has lost its lease/);
+    await assert.rejects(withMutationGuard(permits()(lease), put), /"roll\.1" has lost its lock/);
     etcd.close();
   });
 });

@@ -251,7 +251,7 @@ test('zone plan refuses unavailable instance types, availability zones and image
   });
   assert.match(
     offered,
-    /border\.instanceType: "t3\.small" — expected a type that us-east-1e offers: .*us-east-1a/,
+    /border\.instanceType: "t3\.small" — expected an instance type that us-east-1e offers: .*us-east-1a/,
   );
   const image = await refused((spec) => {
     spec['image'] = { id: IMAGE };
@@ -282,7 +282,7 @@ test('a zone file without a zone number gets the first free number that this acc
     zoneFile(folder, (spec) => delete spec['zone']),
   );
   assert.match(stdout, /^Zone zone03\.dev/, stderr);
-  assert.match(stdout, /^note: zone03 is the first free zone; add "zone: 3" to the file/m);
+  assert.match(stdout, /^note: zone03 is the first free zone name; add "zone: 3" to the zone file/m);
   const even = await run(
     'zone',
     'plan',
@@ -331,7 +331,7 @@ test('a bucket that is unfit as the zone store is refused with all of its proble
     (await zoneStoreIssues({ s3 }, { store: { bucket }, aws: { region: REGION } }, account)).map(
       ({ path, value }) => [path, value],
     );
-  assert.deepEqual(await issues(BUCKET), [['policy of the store', 'none']]);
+  assert.deepEqual(await issues(BUCKET), [['policy of the zone store bucket', 'none']]);
   const Condition = { Bool: { 'aws:SecureTransport': 'false' } };
   const Statement = [{ Effect: 'Deny', Principal: '*', Action: 's3:*', Resource: '*', Condition }];
   const onlyTls = { Bucket: BUCKET, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) };
@@ -345,10 +345,10 @@ test('a bucket that is unfit as the zone store is refused with all of its proble
   await s3.send(new DeletePublicAccessBlockCommand({ Bucket }));
   await s3.send(new DeleteBucketEncryptionCommand({ Bucket }));
   assert.deepEqual(await issues(Bucket), [
-    ['versioning of the store', 'never enabled'],
-    ['public access to the store', {}],
-    ['encryption of the store', 'none'],
-    ['policy of the store', 'none'],
+    ['versioning of the zone store bucket', 'never enabled'],
+    ['public access to the zone store bucket', {}],
+    ['encryption of the zone store bucket', 'none'],
+    ['policy of the zone store bucket', 'none'],
   ]);
 
   const { folder, run } = cloudUser(t);
@@ -472,7 +472,7 @@ test('image bake --plan prints the plan and uploads nothing to the zone store', 
   const planned = (zone: string) =>
     run('image', 'bake', folder, '--source', source, '--plan', ...builder, zone);
   assert.match((await planned('us-east-1c')).stdout, /t3\.medium\)\n[\s\S]*^location +us-east-1c,/m);
-  assert.match((await planned('us-east-1e')).stderr, /"t3\.medium" — expected a type that us-east-1e offers/);
+  assert.match((await planned('us-east-1e')).stderr, /"t3\.medium" — expected an instance type that us-east-1e offers/);
   const recipes = { Bucket: BUCKET, Prefix: recipeKey(content.recipe.digest) };
   const { Contents = [] } = await cloud.clients.s3.send(new ListObjectsV2Command(recipes));
   assert.deepEqual(Contents, []);
@@ -736,7 +736,10 @@ test('the plan of an update has quotas, costs and the services that are drained'
   assert.deepEqual(drained, ['web']);
   const border = { ...manifest.spec.border, instanceType: 't3.medium' };
   assert.doesNotMatch((await plan({ border })).stdout, /drained|drains/);
-  assert.match((await plan({})).stdout, /its manifest matches the file.*"zonewright zone drift zone09"/);
+  assert.match(
+    (await plan({})).stdout,
+    /its stored zone manifest matches the zone file.*"zonewright zone drift zone09"/,
+  );
 });
 
 test('--svg draws the plans of a creation and of an update', async (t) => {

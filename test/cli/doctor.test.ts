@@ -146,7 +146,7 @@ test('doctor reports all problems in one list', async (t) => {
   const found = await missing(t, { host: 'localhost' });
   assert.deepEqual(found.slice(0, -1), [
     ['permissions of aws', `permissions of ${ROLE}`, ['ec2:CreateVpc', 'ec2:DeleteVpc', 'route53:GetChange']],
-    ['store', 'versioning of the store', 'Suspended'],
+    ['store', 'versioning of the zone store bucket', 'Suspended'],
     ['quotas', 'quota of VPCs', 0],
     DELEGATION,
   ]);

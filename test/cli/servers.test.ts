@@ -49,7 +49,7 @@ test('the zone proxy needs "zoneProxy" in its context, as a command and as a scr
   const expected = {
     code: 2,
     stdout: '',
-    stderr: 'error: cannot open the proxy: context "test" has no "zoneProxy"\n',
+    stderr: 'error: cannot start the zone proxy: context "test" has no "zoneProxy"\n',
   };
   assert.deepEqual(await zonewright(['zone-proxy'], { env }), expected);
   const { status, stdout, stderr } = runScript('zone-proxy.ts', [], env);

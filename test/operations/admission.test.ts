@@ -165,7 +165,7 @@ suite('admission to a zone', () => {
     await adopt(zone, 7);
     const { type, message } = await failureOf(first);
     assert.equal(type, 'Fenced');
-    assert.match(message, new RegExp(`"${zone}-first\\.\\w+" has lost its lease on zone "${zone}"`));
+    assert.match(message, new RegExp(`"${zone}-first\\.\\w+" has lost its lock on zone "${zone}"`));
     const next = await startToyOperation(lab, zone, 'next');
     assert.equal(await next.result(), 8);
   });

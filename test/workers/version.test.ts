@@ -180,7 +180,7 @@ suite('releases side by side', () => {
       (seen) => seen[old.version] === 'drained',
     );
     const { stdout } = await workers(t, 'versions');
-    assert.match(stdout, new RegExp(`^${old.version} +drained +.*its workers can be stopped`, 'm'));
+    assert.match(stdout, new RegExp(`^${old.version} +drained +.*its Temporal workers can be stopped`, 'm'));
   });
 
   test('promoting the earlier version rolls a release back, and a worker restart does not undo that', async (t) => {
@@ -212,10 +212,10 @@ suite('releases side by side', () => {
   test('op list, op explain, doctor and the metric name a version that has open operations and no worker', async (t) => {
     await next.stop();
     await eventually(polled, (seen) => seen[next.version] === 0 && seen[old.version] === 1);
-    const advice = `its open operations cannot continue; start a worker of version ${next.version} until it has drained`;
+    const advice = `its open operations cannot continue; start a Temporal worker of version ${next.version} until it has drained`;
     const listed = await cli(t, 'op', 'list');
     assert.ok(listed.stdout.includes(stranded.workflowId), listed.stdout);
-    assert.equal(listed.stderr, `warning: no worker runs version ${next.version}, so ${advice}\n`);
+    assert.equal(listed.stderr, `warning: no Temporal worker runs version ${next.version}, so ${advice}\n`);
     const { stdout } = await cli(t, 'op', 'explain', stranded.workflowId);
     assert.ok(stdout.includes(`${QUEUE} (version ${next.version})`), stdout);
     assert.deepEqual(await diagnosed(t), [`${next.version}: a running worker: ${advice}`]);

@@ -66,7 +66,7 @@ describe('a dead border', { concurrency: 3 }, () => {
     const { question, state, youCan } = await chooseRollBack(run);
     assert.match(
       question.text,
-      /"admission", "node": no worker is polling task queue "zonewright-zone-zone02"/,
+      /"admission", "node": no Temporal worker is polling task queue "zonewright-zone-zone02"/,
     );
     assert.deepEqual([question.choices, question.default], [['retry', 'wait', 'leave'], 'leave']);
     assert.deepEqual([state, youCan], ['blocked', ['decide retry', 'decide wait', 'decide leave']]);

@@ -44,7 +44,7 @@ suite('the zone lock manager', () => {
     await reset(handle);
     assert.match(
       await failureOf(stage.client.workflow.getHandle(handle.workflowId)),
-      /"reset-again\.\w+" has lost its lease on zone "reset"/,
+      /"reset-again\.\w+" has lost its lock on zone "reset"/,
     );
   });
 

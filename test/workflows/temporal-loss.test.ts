@@ -63,7 +63,7 @@ suite('a zone whose Temporal server is lost or restored', () => {
       const before_ = await stage.holding('lost');
       const former = stage.client.workflow.getHandle('lost-former');
       stage.release(former);
-      assert.match(await endOf(former), /"lost-former\.\w+" has lost its lease on zone "lost"/);
+      assert.match(await endOf(former), /"lost-former\.\w+" has lost its lock on zone "lost"/);
       assert.match(await endOf(await stage.begin('lost', 'more')), /another Temporal namespace manages it/);
       assert.deepEqual(await stage.holding('lost'), before_);
     });
@@ -86,7 +86,7 @@ suite('a zone whose Temporal server is lost or restored', () => {
       const both = ['older-first', 'older-second'].map((id) => stage.client.workflow.getHandle(id));
       for (const one of both) stage.release(one);
       const [first = '', second = ''] = await Promise.all(both.map(endOf));
-      assert.match(first, /"older-first\.\w+" has lost its lease on zone "older"/);
+      assert.match(first, /"older-first\.\w+" has lost its lock on zone "older"/);
       assert.match(second, /this operation has already ended/);
       const next = await stage.begin('older', 'next');
       stage.release(next);

@@ -71,10 +71,16 @@ async function sweepLeftovers(
   const sweep = { scope: { operation: owner }, kinds: OPERATION_OWNED_KINDS };
   let removed = 0;
   for (let round = 1; ; round++) {
-    const { left, againAfterMs } = await operation.read.sweep(sweep, `listing the leftovers of ${owner}`);
+    const { left, againAfterMs } = await operation.read.sweep(
+      sweep,
+      `listing the leftover resources of ${owner}`,
+    );
     const isLast = round > MAX_ROUNDS || Date.now() + againAfterMs > end;
     if (!remove || left.length === 0 || isLast) return { left, removed };
-    const remaining = await operation.mutate['sweep.remove'](sweep, `deleting the leftovers of ${owner}`);
+    const remaining = await operation.mutate['sweep.remove'](
+      sweep,
+      `deleting the leftover resources of ${owner}`,
+    );
     removed += left.length - remaining.length;
     await sleep(againAfterMs, { summary: 'waiting for in-flight AWS requests' });
   }

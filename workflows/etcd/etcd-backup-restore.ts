@@ -44,7 +44,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       operation.asStep(
         'proof',
         () => runProof(operation, { bucket, zone, backup }, limitMs / 3),
-        'restoring it into a scratch etcd',
+        'restoring the backup into a scratch etcd',
       ),
     );
     exemptBackupFromRollback(operation);
@@ -100,7 +100,7 @@ const claimStep = (operation: Operation, origin: BackupOrigin, bucket: string): 
     step: 'folder',
     kind: 'etcd-backup',
     name: `${origin.domain}-backup`,
-    summary: `creating the folder of backup ${operation.id}`,
+    summary: `creating the S3 folder of backup ${operation.id}`,
     plan: { bucket, folder: backupFolder(origin.zone, operation.id), claim },
   };
 };

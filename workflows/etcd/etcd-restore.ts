@@ -130,7 +130,10 @@ async function deleteOldDirector(
   manifest: ReturnType<typeof createManifestEditor>,
 ): Promise<void> {
   const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepPrefix(old.machine)] };
-  const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${old.machine}`);
+  const parts = await operation.read['manifest.parts'](
+    wanted,
+    `reading the recorded resources of machine ${old.machine}`,
+  );
   // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
   const left = parts.filter(({ kind }) => !(KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind));
   await operation.passCommitPoint(COMMIT_REASON, async () => {
@@ -197,4 +200,4 @@ async function etcdOutage(operation: Operation, zone: string): Promise<string | 
 
 /** Writes a marker key to the old etcd. No backup contains it, so its absence later shows that etcd was replaced. */
 const writeMarker = (operation: Operation, zone: string) =>
-  operation.mutate['etcd.mark']({ mark: operation.id }, 'writing a marker to the current etcd', zone);
+  operation.mutate['etcd.mark']({ mark: operation.id }, 'writing a marker key to the current etcd', zone);

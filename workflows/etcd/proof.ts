@@ -49,7 +49,10 @@ export async function runProof(
     progressMs: Math.min(limitMs / 2, 15 * MINUTE),
     zone,
   });
-  await operation.mutate['backup.proven']({ bucket, folder, proof }, 'recording the result of the proof');
+  await operation.mutate['backup.proven'](
+    { bucket, folder, proof },
+    'recording the result of proving the backup',
+  );
   // A border that runs release 0.1.0 reports "proven" even if it skipped some checks.
   if (proof.verdict === 'proven' && proof.checks.some(({ outcome }) => outcome === 'not compared'))
     return { ...proof, verdict: 'partly proven' };

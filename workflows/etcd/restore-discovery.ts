@@ -30,7 +30,7 @@ export async function prepareDiscoveryRestore(
     operation,
     { zone, bucket },
     steps,
-    'reading the members of service discovery',
+    'reading the members of the service discovery etcd',
   );
   const services = await operation.read['services.names']({ bucket, zone }, 'listing the services');
   const recorded = await readRecordedServices(operation, { bucket, zone }, services);
@@ -65,7 +65,7 @@ async function resumeRouting(
   await grantAccess(operation, zone, 'routers', routers);
   if (routers.length > 0)
     await operation.waitFor['discovery.loaded']({ revision: 0 }, { what: 'routers to respond', zone });
-  await waitForServices('every router to load the registered instances', true);
+  await waitForServices('every HAProxy router to load the registered service instances', true);
 }
 
 const grantAccess = (operation: Operation, zone: string, group: string, plans: readonly Member[]) =>

@@ -73,7 +73,7 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<voi
   const others = known.filter((id) => /^i-[0-9a-f]+$/.test(id) && !own.includes(id));
   const { gone, stopped } = await operation.read['instances.off'](
     { instanceIds: [...own, ...others] },
-    'checking which instances are stopped or terminated',
+    'checking which EC2 instances are stopped or terminated',
   );
   await reconcileInEtcd(operation, zone, 'forget', {
     step: 'nodes/gone',

@@ -105,6 +105,6 @@ async function waitForResult(
   const consoleKey = `${bakePrefix(bakeId(content))}console/${instanceId}.txt`;
   await operation.mutate['bake.result'](
     { bucket, key: resultKey, instanceId, consoleKey },
-    `reading the result of ${instanceId}`,
+    `reading the image bake result of EC2 instance ${instanceId}`,
   );
 }

@@ -220,7 +220,7 @@ function holderText(settled: ReconcileLockResult | undefined): string {
   const { heldBy, holders, fence, turns = [] } = settled;
   const children = holders > 1 ? ` and ${holders - 1} of its child operations` : '';
   if (fence.operation === '')
-    return `- released by ${escapeMarkdown(heldBy.workflowId)}; waiting for its in-flight requests`;
+    return `- zone lock released by ${escapeMarkdown(heldBy.workflowId)}; waiting for that operation's in-flight requests`;
   if (turns.length > 0)
     return turns
       .map(
@@ -228,5 +228,5 @@ function holderText(settled: ReconcileLockResult | undefined): string {
           `- ${services.join(', ')}: held by ${escapeMarkdown(workflowId)} since ${since}`,
       )
       .join('\n\n');
-  return `- held by ${escapeMarkdown(heldBy.workflowId)}${children} since ${heldBy.since}, fence ${fence.number}`;
+  return `- zone lock held by ${escapeMarkdown(heldBy.workflowId)}${children} since ${heldBy.since}, fencing token ${fence.number}`;
 }

@@ -26,6 +26,6 @@ export const readRecordedServices = (
   names: readonly string[],
 ): Promise<Readonly<Record<string, RecordedService>>> =>
   readServicesInBatches(names, async (services) => {
-    const summary = `reading the record of ${services.join(', ')} in ${zone}`.slice(0, 200);
+    const summary = `reading the stored service state of ${services.join(', ')} in ${zone}`.slice(0, 200);
     return (await operation.read['services.ground']({ bucket, zone, services }, summary)).recorded;
   });

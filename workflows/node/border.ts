@@ -39,12 +39,15 @@ export async function checkRouterHealth(
   { zone, machine }: Pick<BorderIdentity, 'zone' | 'machine'>,
   instanceId: string,
 ): Promise<void> {
-  const what = `the router of ${machine} to answer`;
+  const what = `the HAProxy router of ${machine} to answer`;
   await operation.askOnFailure(what, async () => {
     const { silent } = await operation.waitOrThrow['discovery.loaded']({ revision: 0 }, { what, zone });
     const type: FailureType = 'GateFailed';
     if (silent.includes(instanceId))
-      throw ApplicationFailure.nonRetryable(`Cannot use ${machine}: its router is not responding`, type);
+      throw ApplicationFailure.nonRetryable(
+        `Cannot use ${machine}: its HAProxy router is not responding`,
+        type,
+      );
   });
 }
 

@@ -7,7 +7,7 @@ import { waitOrAskToTerminate } from './terminate-fallback.ts';
 type Machine = Pick<RemovePlan, 'instanceId' | 'machine'>;
 
 const stateOf = async (operation: Operation, { instanceId, machine }: Machine): Promise<string> => {
-  const summary = `reading the instance state of ${machine}`;
+  const summary = `reading the EC2 instance state of ${machine}`;
   return (await operation.read['instance.look']({ instanceId }, summary)).state;
 };
 

@@ -82,7 +82,7 @@ async function isStillUnresponsive(
   const { directors = [] } = seen;
   const health = await operation.read['cluster.watch'](
     { directors, limitMs: 0 },
-    'checking the zone from a border',
+    'checking the health of the zone from a border',
     zone,
   );
   return findDownMachines(seen, health).some((one) => one.instanceId === instanceId && isConfirmedDown(one));

@@ -54,7 +54,10 @@ export async function describeMachine(
   plan: RemovePlan,
 ): Promise<FoundMachine> {
   const wanted = { bucket, key: manifestKey(zone), ...machineSelector(plan.machine) };
-  const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${plan.machine}`);
+  const parts = await operation.read['manifest.parts'](
+    wanted,
+    `reading the recorded resources of machine ${plan.machine}`,
+  );
   const alive = await isMachineRunning(operation, plan);
   return { parts, alive, seen: await describeNode(operation, plan) };
 }

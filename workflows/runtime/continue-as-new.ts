@@ -91,12 +91,17 @@ async function readSavedState(operation: Operation, { runs, pages, sha256 }: Ear
       scheduleRead['page.read'](page, { ...options, summary }),
     );
     if (sha256Hex(text) !== sha256)
-      throw new Error(`Cannot continue: the saved state of run ${runs} was modified`);
+      throw new Error(
+        `Cannot continue the operation after continue-as-new: the saved state of workflow run ${runs} was modified`,
+      );
     return JSON.parse(text) as SavedState;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     // Failing the workflow would lose its undo stack. A plain Error only fails the workflow task, which is retried.
-    throw new Error(`Cannot continue: the saved state of run ${runs} cannot be read`, { cause: error });
+    throw new Error(
+      `Cannot continue the operation after continue-as-new: the saved state of workflow run ${runs} cannot be read`,
+      { cause: error },
+    );
   }
 }
 

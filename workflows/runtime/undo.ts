@@ -208,7 +208,10 @@ async function undoOne(
 }
 
 const noWorkerFailure = (taskQueue: string): ApplicationFailure =>
-  ApplicationFailure.nonRetryable(`no worker is polling task queue "${taskQueue}"`, 'CloudUnavailable');
+  ApplicationFailure.nonRetryable(
+    `no Temporal worker is polling task queue "${taskQueue}"`,
+    'CloudUnavailable',
+  );
 
 /** Undo options if the user chooses to wait: Temporal workers get an hour to come back, for example after a repair. */
 const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO_ACTIVITY_OPTIONS, scheduleToStartTimeout: '1 hour' };
@@ -275,7 +278,7 @@ export async function sweepForLeftovers(
       }
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      return [`unknown, because the search failed (${reasonOf(error)})`];
+      return [`unknown, because the search for remaining resources failed (${reasonOf(error)})`];
     }
     return found.left.map(({ kind, id }) => `${kind} ${id}`);
   });

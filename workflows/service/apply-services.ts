@@ -193,7 +193,11 @@ async function removeService(
   const text = generations.map((one) => instancesText(service, one)).join(', ');
   await operation.asStep(`remove ${service}`, async () => {
     await waitUntilRoutesUnfrozen(operation, target);
-    await operation.mutate['service.undefine']({ service }, `removing ${service} from the routers`, zone);
+    await operation.mutate['service.undefine'](
+      { service },
+      `removing ${service} from the HAProxy routers`,
+      zone,
+    );
     await waitUntilDrained(operation, target, generations, drainSeconds);
     await operation.mutate['service.stop']({ service }, `stopping ${text}`, zone);
     await waitUntilTerminated(operation, target, generations);

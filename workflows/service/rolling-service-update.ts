@@ -41,7 +41,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     if (input.queued) await approve(operation, queuedChangeHash(zone, input), what);
     const named = { bucket, zone, services: [service] };
     const [zoneState, found] = await inParallel(
-      operation.read['services.ground'](named, `reading the services record of ${zone}`),
+      operation.read['services.ground'](named, `reading the stored state of the services of ${zone}`),
       operation.read['service.look']({ service }, `describing ${service}`, zone),
     );
     assertNoAutoscalers(service, found);

@@ -65,7 +65,7 @@ export function waitUntilRegistered(
   instances: InstanceRange,
   atLeast: number,
 ): Promise<RegistrationWaitResult> {
-  const what = `${instancesText(instances.service, instances)} to be registered and known to every router`;
+  const what = `${instancesText(instances.service, instances)} to be registered and known to every HAProxy router`;
   const args = { ...instances, atLeast };
   return retryWhileFrozen(operation, target, () =>
     operation.waitFor['service.announced'](args, serviceWaitOptions(target, what)),
@@ -78,7 +78,7 @@ export function waitUntilDefinitionLoaded(
   target: ServiceWaitParams,
 ): Promise<RouterWaitResult> {
   const { service } = target;
-  const what = `every router to load the definition of ${service}`;
+  const what = `every HAProxy router to load the definition of ${service}`;
   return retryWhileFrozen(operation, target, () =>
     operation.waitFor['service.reached']({ service }, serviceWaitOptions(target, what)),
   );
@@ -103,7 +103,7 @@ export async function waitUntilDrained(
       {
         ...serviceWaitOptions(
           target,
-          `every router to drop ${text}, and their connections to close within ${drainSeconds} s`,
+          `every HAProxy router to drop ${text}, and their connections to close within ${drainSeconds} s`,
           drainSeconds * 1_000,
         ),
         summary: `draining ${text} for ${drainSeconds} s at most`,

@@ -38,11 +38,11 @@ export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
         ? []
         : await operation.mutate['sweep.remove'](
             sweep,
-            `deleting resources that are not in the manifest of ${zone}`,
+            `deleting resources that are not in the zone manifest of ${zone}`,
           );
     const revived = await operation.mutate['zone.revive'](
       { zone, environment },
-      `restarting the watch and the schedules of ${zone}`,
+      `restarting the zone watch (automatic machine replacement) and the schedules of ${zone}`,
     );
     return {
       zone,

@@ -24,7 +24,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     for (let from: number | undefined = 0; from !== undefined;) {
       const page: DriftPage = await operation.read['parts.drift'](
         { zone, from },
-        `comparing the manifest with AWS, from resource ${from + 1}`,
+        `comparing the zone manifest with AWS, from resource ${from + 1}`,
       );
       all.push(...page.differences);
       compared += page.compared;

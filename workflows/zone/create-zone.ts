@@ -94,7 +94,10 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   if (selfReplace !== undefined) {
     const watched = { zone, selfReplace, approvedBy: input.actor };
     await operation.passCommitPoint(`${zone} is active`, () =>
-      operation.mutateNonCancellable['zone.watched'](watched, 'starting the zone watch'),
+      operation.mutateNonCancellable['zone.watched'](
+        watched,
+        'starting the zone watch (automatic machine replacement)',
+      ),
     );
   }
   const borders = publicAddresses(plan, refs);
@@ -126,7 +129,7 @@ async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise
   );
   if (accountId === plan.accountId) return;
   throw ApplicationFailure.nonRetryable(
-    `Cannot create zone ${plan.domain}: it is planned for account ${plan.accountId}, but the worker's credentials belong to ${accountId}`,
+    `Cannot create zone ${plan.domain}: it is planned for account ${plan.accountId}, but the Temporal worker's AWS credentials belong to ${accountId}`,
     'CloudRefused',
   );
 }
@@ -193,7 +196,7 @@ async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: StepO
     () => operation.waitFor['etcd.health']({ members }, until('etcd to pass a write and read check')),
     () => operation.waitFor['apiserver.ready']({}, until('the API server to be ready')),
     () => operation.waitFor['components.ready']({}, until('controller-manager and scheduler')),
-    () => operation.waitFor['discovery.loaded']({ revision: 0 }, until('the router to answer')),
+    () => operation.waitFor['discovery.loaded']({ revision: 0 }, until('the HAProxy router to answer')),
     ...nodes.map(
       (node) => () => operation.waitFor['node.ready'](node, until(`node ${node.node} to be ready`)),
     ),

@@ -107,7 +107,7 @@ async function changeInPlace(
   if (outline.watch !== undefined) {
     const watched = { zone, selfReplace: input.spec.selfReplace, approvedBy: input.actor };
     await operation.passCommitPoint(outline.watch, () =>
-      operation.mutate['zone.watched'](watched, 'updating the zone watch'),
+      operation.mutate['zone.watched'](watched, 'updating the zone watch (automatic machine replacement)'),
     );
   }
   await manifest.specify(input.spec, input.imageId);

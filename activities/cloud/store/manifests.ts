@@ -30,6 +30,6 @@ export async function readManifestOrThrow(
   if (found) return found;
   throw new ZonewrightError(
     'InvalidInput',
-    `Cannot find zone: there is no manifest "${name.bucket}/${name.key}"`,
+    `Cannot find zone: there is no manifest "${name.bucket}/${name.key}" in the zone store (S3)`,
   );
 }

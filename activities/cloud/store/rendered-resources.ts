@@ -64,7 +64,7 @@ export async function readApplyStage(
   if (found === undefined)
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot use "${bucket}/${renderedResourcesKey(digest)}": it has no stage ${stage}`,
+      `Cannot use the rendered Kubernetes resources in "${bucket}/${renderedResourcesKey(digest)}": the file has no stage ${stage}`,
     );
   const sealedPositions = new Map(sealed?.objects.map((at, position) => [at, position]));
   const load = (at: number): StagedObject => {

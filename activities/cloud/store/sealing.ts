@@ -59,7 +59,7 @@ export async function unseal(
   place: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const parts = parseStored(sealedSchema, sealed, `the sealed text of "${place}"`);
+  const parts = parseStored(sealedSchema, sealed, `the encrypted content of "${place}"`);
   const command = new DecryptCommand({
     CiphertextBlob: bytes.parse(parts.dataKey),
     EncryptionContext: { place },
