@@ -17,9 +17,12 @@ const EXPECTED =
 
 /** What to advise instead of a credential in a URL, keyed by a pattern for the value's path in the zone file. */
 const ZONE_ALTERNATIVES: readonly (readonly [path: RegExp, alternative: string])[] = [
-  [/^alerts\b/, 'put this receiver into "alertmanager.yml" of your recipe instead'],
+  [/^alerts\b/, 'put this Alertmanager receiver into "alertmanager.yml" of your recipe instead'],
   [/^resources\[\d+\]\.chart$/, 'log in with "helm registry login" instead'],
-  [/^resources\b/, 'put the credential into a Secret in a manifest, and have the chart read that Secret'],
+  [
+    /^resources\b/,
+    'put the credential into a Secret in a Kubernetes manifest, and have the Helm chart read that Secret',
+  ],
   [/^https\b/, 'the ACME client authenticates with its account key'],
 ];
 const SERVICE_ALTERNATIVE =

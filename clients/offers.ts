@@ -110,7 +110,7 @@ function unmetRequirement(
   if (architecture !== undefined && !offer.architectures.includes(architecture))
     return `an instance type for ${architecture}, the image's architecture: ${type} is for ${offer.architectures.join(', ')}`;
   if (ephemeral && !offer.hasDisks)
-    return 'a type with NVMe disks, which "ephemeral" requires, e.g. m6id.large';
+    return 'an instance type with NVMe disks, which "ephemeral" requires, e.g. m6id.large';
   if (zone === undefined || offer.zones.includes(zone)) return undefined;
-  return `a type that ${zone} offers: ${type} is offered in ${offer.zones.join(', ')}`;
+  return `an instance type that ${zone} offers: ${type} is offered in ${offer.zones.join(', ')}`;
 }

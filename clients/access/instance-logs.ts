@@ -166,5 +166,5 @@ async function apiGet(
   if (response.statusCode === 200) return response;
   const reported = await text(response);
   const { message = reported } = JSON.parse(reported || '{}') as { message?: string };
-  throw new ClientError(EXIT.failed, `Cannot read the logs of the instances: ${message}`);
+  throw new ClientError(EXIT.failed, `Cannot read the logs of the service instances: ${message}`);
 }

@@ -46,7 +46,7 @@ export async function streamMachineLogs(
   const [code] = await Promise.all([waitForExit(child), read()]);
   // journalctl exits with 1 if nothing matches, which is not an error.
   if (code > 1 && !isInterrupted)
-    throw new ClientError(EXIT.failed, `Cannot read the journal of "${machine.machine}"`);
+    throw new ClientError(EXIT.failed, `Cannot read the systemd journal of "${machine.machine}"`);
 }
 
 interface JournalEntry {

@@ -27,10 +27,14 @@ export async function findRemovedInstance(
   // `findMachine` throws here, with an error that lists the zone's existing machines.
   if (id === undefined) return findMachine(manifest, name).instanceId;
   if (spec.monitoring === true) return id;
-  throw new ClientError(EXIT.refused, `Cannot read the journal of "${name}": the machine was removed`, {
-    expectation:
-      'a running machine, or a zone with "monitoring: true", whose border stores the logs of all machines',
-  });
+  throw new ClientError(
+    EXIT.refused,
+    `Cannot read the systemd journal of "${name}": the machine was removed`,
+    {
+      expectation:
+        'a running machine, or a zone with "monitoring: true", whose border stores the logs of all machines',
+    },
+  );
 }
 
 async function lastRemoved(

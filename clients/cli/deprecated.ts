@@ -51,7 +51,7 @@ function acceptZoneFlag(list: CliCommand): void {
     if (zone === undefined) return;
     noteDeprecated('"service list --zone <zone>": use "service list <zone>"');
     if ((list.processedArgs[0] ?? zone) !== zone)
-      list.error(`error: --zone ${zone} contradicts the argument ${list.processedArgs[0]}`);
+      list.error(`error: --zone ${zone} contradicts the zone argument ${list.processedArgs[0]}`);
     list.processedArgs[0] = zone;
   });
 }

@@ -63,7 +63,7 @@ export async function workerPermissionIssues(
   } catch (error) {
     if (!isAccessDenied(error) || (!onWorker && issues.length === 0)) throw error;
     const { size } = new Set(untested.flatMap(({ Action }) => Action));
-    skip(`${size} actions have no dry run, and these credentials may not simulate policies`);
+    skip(`${size} IAM actions have no dry run, and these credentials may not simulate policies`);
     return [...issues, ...lacking(named ?? caller.arn, refused)];
   }
 }
@@ -91,11 +91,11 @@ async function refusedRole(
   const role = onWorker ? undefined : await readableRole(aws, arn.split('/').at(-1) ?? '');
   if (/"(AWS|Federated)"\s*:/.test(decodeURIComponent(role?.AssumeRolePolicyDocument ?? ''))) {
     skip(
-      `skipped the dry runs, because you may not assume ${arn}: run "zonewright doctor --host ${host}" on that worker's machine`,
+      `skipped the dry runs, because you may not assume ${arn}: run "zonewright doctor --host ${host}" on that Temporal worker's machine`,
     );
     return [];
   }
-  const expected = `a role that ${caller.arn} may assume: name that principal in "zonewright aws setup --trust", or remove this setting and give the worker the instance profile "${workerRoleName(host)}"`;
+  const expected = `a role that ${caller.arn} may assume: name that principal in "zonewright aws setup --trust", or remove this setting and give the Temporal worker the instance profile "${workerRoleName(host)}"`;
   return [{ path: `aws.roles.${host}`, value: arn, expected }];
 }
 

@@ -134,7 +134,7 @@ function unmetRequirement(
   architecture?: string,
 ): string {
   if (State !== 'available') return `an image that is available: ${ImageId} is ${State}`;
-  if (RootDeviceType !== 'ebs') return `an image on EBS: the root of ${ImageId} is ${RootDeviceType}`;
+  if (RootDeviceType !== 'ebs') return `an image on EBS: the root device of ${ImageId} is ${RootDeviceType}`;
   return `an image for ${architecture}: ${ImageId} is for ${Architecture}`;
 }
 

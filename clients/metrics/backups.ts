@@ -14,15 +14,15 @@ export class BackupMetrics {
   readonly registry = new Registry();
   readonly #newest = this.#gauge(
     'zonewright_backup_timestamp_seconds',
-    "When the zone's newest backup was taken, or when the zone was created if it has no backup",
+    "Unix time at which the zone's newest backup was taken, or at which the zone was created if it has no backup",
   );
   readonly #proven = this.#gauge(
     'zonewright_backup_proven_timestamp_seconds',
-    "When the zone's newest proven backup was taken, or when the zone was created if it has none; a restore loses later writes",
+    "Unix time at which the zone's newest proven backup was taken, or at which the zone was created if it has none; a restore loses later writes",
   );
   readonly #restore = this.#gauge(
     'zonewright_backup_restore_seconds',
-    'How long the last proof took to download and restore a backup',
+    'Seconds that the last backup verification took to download and restore a backup',
   );
   readonly #context: ZonewrightContext;
   #readAt = -Infinity;

@@ -14,13 +14,13 @@ export class CertificateMetrics {
   readonly registry = new Registry();
   readonly #expiry = new Gauge({
     name: 'zonewright_certificate_expiry_timestamp_seconds',
-    help: 'When the first certificate of this kind (machine, ca, zone-proxy) expires',
+    help: 'Unix time at which the first certificate of this kind (machine, ca, zone-proxy) expires',
     labelNames: ['zone', 'kind'],
     registers: [this.registry],
   });
   readonly #warning = new Gauge({
     name: 'zonewright_certificate_warning_timestamp_seconds',
-    help: 'When to start warning about the next certificate of this kind to expire: a sixth of its lifetime before expiry, at most 90 days',
+    help: 'Unix time at which an expiry warning is due for the next certificate of this kind: when a sixth of its lifetime remains, but at most 90 days before expiry',
     labelNames: ['zone', 'kind'],
     registers: [this.registry],
   });

@@ -21,13 +21,13 @@ export class OperationMetrics {
   });
   readonly #asked = new Gauge({
     name: 'zonewright_operation_question_timestamp_seconds',
-    help: 'When the oldest unanswered question was asked',
+    help: 'Unix time at which an operation asked the oldest unanswered question',
     labelNames: ['type', 'zone'],
     registers: this.#registers,
   });
   readonly #waiting = new Gauge({
     name: 'zonewright_operation_wait_timestamp_seconds',
-    help: 'When the longest current wait of an operation began',
+    help: 'Unix time at which the longest-waiting operation began its current wait',
     labelNames: ['type', 'zone'],
     registers: this.#registers,
   });

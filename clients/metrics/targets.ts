@@ -24,7 +24,7 @@ export async function readScrapeTargets(
   if (found === undefined)
     throw new ClientError(
       EXIT.failed,
-      `Cannot list the serving instances of ${zoneState.domain}: the zone's Temporal worker is not responding`,
+      `Cannot list the active service instances of ${zoneState.domain}: the zone's Temporal worker is not responding`,
     );
   return scrapeTargets(zoneState, found.services);
 }

@@ -54,7 +54,7 @@ export class Notifier {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.poll().catch((error: unknown) =>
-        this.#options.log(`cannot poll for events: ${reasonOf(error)}`),
+        this.#options.log(`cannot poll for operation events: ${reasonOf(error)}`),
       );
       await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     }

@@ -84,7 +84,7 @@ const queuedError = (
 ): ClientError =>
   new ClientError(
     EXIT.waiting,
-    `"${control}" for "${name}" is queued: no worker on task queue "${taskQueue}" has picked it up yet`,
+    `"${control}" for "${name}" is queued: no Temporal worker on task queue "${taskQueue}" has picked it up yet`,
     {
       expectation: `a running Temporal worker; the request applies when one starts (check with "zonewright op explain ${name}")`,
     },

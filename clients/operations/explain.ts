@@ -45,7 +45,7 @@ export async function explainOperation(client: Client, name: string, run?: strin
   if (explanation === undefined) {
     throw new ClientError(
       EXIT.failed,
-      `Cannot explain "${name}": it has not reported a status yet, and no worker on task queue "${unpolled[0] ?? queue}" is responding`,
+      `Cannot explain "${name}": it has not reported a status yet, and no Temporal worker on task queue "${unpolled[0] ?? queue}" is responding`,
     );
   }
   const from = answer === undefined ? 'memo' : 'operation';

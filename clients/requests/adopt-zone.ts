@@ -40,10 +40,10 @@ function planText(found: AdoptionPlan): string {
     `adopting ${zone}, which is ${state} and has ${parts} resources; plan ${hash.slice(0, 12)}`,
     ...findingsTable('interrupted operation (can no longer change the zone)', lost),
     ...findingsTable('partly created', halfMade),
-    ...findingsTable('in the manifest but missing in AWS', missing),
+    ...findingsTable('in the zone manifest but missing in AWS', missing),
     ...straysText(strays, removes),
     watch === null
-      ? 'no watch to restore: automatic machine replacement was off'
+      ? 'no zone watch to restore: automatic machine replacement was off'
       : `watch to restore: ${autoReplaceRulesText(watch)}`,
     ...schedules.map(
       ({ id, type, everyMs, paused }) =>
@@ -65,7 +65,7 @@ const findingsTable = (head: string, all: readonly AdoptionProblem[]): string[] 
 
 const straysText = (strays: AdoptionPlan['strays'], removes: boolean): string[] => {
   if (strays.length === 0) return [];
-  const head = ['not in the manifest', 'id', 'created by'];
+  const head = ['not in the zone manifest', 'id', 'created by'];
   const rows = strays.map(({ kind, id, operation = 'unknown' }) => [kind, id, operation]);
   return [
     formatTable(head, rows),

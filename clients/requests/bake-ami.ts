@@ -91,7 +91,7 @@ function planText(id: string, { input, sourceImage, baked: existing }: BakeReque
     `recipe    ${recipe.name} ${recipe.digest.slice(0, 12)} (${recipe.architecture}, ${recipe.instanceType})`,
     `source    ${sourceImage.id}: ${sourceImage.name}, owned by account ${sourceImage.owner}`,
     `location  ${input.availabilityZone}, account ${accountId}`,
-    `image     ${existing === undefined ? 'none yet: it would be baked' : `${existing.id}, already verified: nothing to do`}`,
+    `image     ${existing === undefined ? 'none yet: the image would be baked' : `${existing.id}, already verified: nothing to do`}`,
   ].join('\n');
 }
 

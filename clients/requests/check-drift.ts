@@ -13,7 +13,7 @@ export async function prepareCheckDrift(
     type: 'CheckDrift',
     id: `drift-${zone}`,
     question: `Compare ${domain} with its manifest?`,
-    plan: `compare the AWS resources of ${domain} with its manifest; nothing is changed`,
+    plan: `compare the AWS resources of ${domain} with its zone manifest; nothing is changed`,
     document: { zone },
     hash: 'compare',
     input: { zone, environment, bucket: context.store.bucket },

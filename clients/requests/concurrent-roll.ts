@@ -25,7 +25,7 @@ export async function findRunningRoll(client: Client, id: string): Promise<Runni
   const [first, second] = await Promise.all([id, other].map((one) => runningOperationId(client, one)));
   if (first !== undefined && second !== undefined) {
     throw new ClientError(EXIT.refused, `Cannot queue another roll: "${id}" and "${other}" are both open`, {
-      expectation: 'at most one open roll; abort the queued one with "zonewright op abort"',
+      expectation: 'at most one open roll of the service; abort the queued one with "zonewright op abort"',
     });
   }
   if (first !== undefined) return { id, operation: first, next: other };

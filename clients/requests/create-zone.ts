@@ -163,7 +163,7 @@ const notesOn = ({ spec: { zone }, facts, imageId, imageOwner, isFirstFree }: Pr
       : [`note: image ${imageId} belongs to account ${imageOwner}\n`]),
     ...(isFirstFree
       ? [
-          `note: ${zoneName(zone)} is the first free zone; add "zone: ${zone}" to the file, which later updates require\n`,
+          `note: ${zoneName(zone)} is the first free zone name; add "zone: ${zone}" to the zone file, because later updates require it\n`,
         ]
       : []),
   ].join('');

@@ -52,7 +52,7 @@ export async function prepareDestroyZone(
     hash,
     input: { zone, environment, bucket: context.store.bucket },
     done: ({ removed, left }) =>
-      `${domain} is destroyed (${removed} resources); ${left === undefined ? 'nothing is left' : `resources created by its cluster remain in the account: ${left}`}`,
+      `${domain} is destroyed (${removed} resources); ${left === undefined ? 'nothing is left' : `resources created by the zone's Kubernetes cluster remain in the account: ${left}`}`,
   });
 }
 

@@ -36,7 +36,7 @@ export async function prepareEtcdBackup(
   const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
   const rows = [
     ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
-    ...remove.map((backup) => [backup, 'delete', 'no rule keeps it']),
+    ...remove.map((backup) => [backup, 'delete', 'no retention rule keeps it']),
   ];
   return operationRequest({
     type: 'EtcdBackupRestore',

@@ -88,7 +88,7 @@ function planText(
     `first     take and prove a safety backup of the current state`,
     `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
     `replaces  ${old.machine} (${old.instanceId}): stopped, restarted on rollback, removed at the end`,
-    `stops     the zone's API, from when ${old.machine} stops until ${machine.name} responds; pods that are not in the backup are terminated`,
+    `stops     the zone's Kubernetes API, from when ${old.machine} stops until ${machine.name} responds; pods that are not in the backup are terminated`,
     `cannot be undone once the zone is healthy again: ${old.machine} is deleted, and later writes exist only in the safety backup`,
   ].join('\n');
 }

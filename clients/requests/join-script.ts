@@ -116,7 +116,7 @@ async function recipeOf(aws: AwsClients, bucket: string, { zone, imageId }: Zone
   const key = recipeKey(recipeDigest);
   const archiveSha256 = await readStoredArchiveChecksum(aws.s3, bucket, key);
   if (archiveSha256 !== undefined) return { key, architecture, archiveSha256 };
-  const message = `Cannot write a script for "${zone}": store "${bucket}" lacks the recipe of its image "${imageId}"`;
+  const message = `Cannot write a join script for "${zone}": zone store "${bucket}" lacks the recipe of its image "${imageId}"`;
   throw new ClientError(EXIT.refused, message, {
     expectation: `"${key}", copied from the zone store that was used to bake the image`,
   });
@@ -138,7 +138,7 @@ async function writeFolder(
   if (hosts === undefined || authority === undefined)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot write a script for "${layout.zone}": its Kubernetes CA certificate is missing from the zone store`,
+      `Cannot write a join script for "${layout.zone}": its Kubernetes CA certificate is missing from the zone store`,
     );
   const { Body } = await aws.s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }), {
     requestTimeout: 0,

@@ -100,7 +100,7 @@ async function chooseImage(
       EXIT.usage,
       `Cannot choose a new image for zone "${zone}": it does not use ${BUILTIN_RECIPE}`,
       {
-        expectation: `--image with the folder of its recipe, an AMI that this release baked, or ${BUILTIN_RECIPE}`,
+        expectation: `--image with the folder of its recipe, an AMI that this zonewright release baked, or ${BUILTIN_RECIPE}`,
       },
     );
   const image = given ?? BUILTIN_RECIPE;
@@ -254,7 +254,7 @@ function remedyFor(type: string, zone: string): string {
   if (type === 'NodeJoin' || type === 'NodeRemove')
     return `remove the half-finished node, which "zonewright node list ${zone}" shows`;
   if (type === 'ApplyServices' || type === 'RollingServiceUpdate')
-    return 'roll or apply again; that replaces the instances of both versions';
+    return 'run "service roll" or "service apply" again; that replaces the instances of both versions';
   if (type === 'EtcdRestore')
     return `check the directors with "zonewright node list ${zone}", remove the extra one, and restore again`;
   return 'start it again if you still need it';

@@ -94,7 +94,7 @@ export function removalPlanText(
   const unknown = node !== undefined && load === undefined;
   return [
     ...list('pods that currently block the drain:', blocked),
-    `${machine} leaves ${domain}: ${instanceId === '' ? 'partly created, no known instance' : `${instanceId} (${state})`}, plan ${hash.slice(0, 12)}`,
+    `${machine} leaves ${domain}: ${instanceId === '' ? 'partly created, no known EC2 instance' : `${instanceId} (${state})`}, plan ${hash.slice(0, 12)}`,
     ...(unknown ? ["its pods are unknown: the zone's Temporal worker is not responding"] : []),
     ...list('pods that are evicted:', load?.evict ?? []),
     ...list(
@@ -123,7 +123,7 @@ export const removalResultText = ({
   [
     `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} ${evicted === 1 ? 'pod' : 'pods'} evicted, ${removed} resources deleted`,
     ...(isExternalHostId(instanceId)
-      ? ['the host still has its keys: run "./join leave" on it to delete them']
+      ? ['the external host still has its private keys: run "./join leave" on it to delete them']
       : []),
     ...(notBack === undefined ? [] : [`workloads not fully recovered: ${notBack}`]),
   ].join('\n');

@@ -472,7 +472,10 @@ test('image bake --plan prints the plan and uploads nothing to the zone store', 
   const planned = (zone: string) =>
     run('image', 'bake', folder, '--source', source, '--plan', ...builder, zone);
   assert.match((await planned('us-east-1c')).stdout, /t3\.medium\)\n[\s\S]*^location +us-east-1c,/m);
-  assert.match((await planned('us-east-1e')).stderr, /"t3\.medium" — expected an instance type that us-east-1e offers/);
+  assert.match(
+    (await planned('us-east-1e')).stderr,
+    /"t3\.medium" — expected an instance type that us-east-1e offers/,
+  );
   const recipes = { Bucket: BUCKET, Prefix: recipeKey(content.recipe.digest) };
   const { Contents = [] } = await cloud.clients.s3.send(new ListObjectsV2Command(recipes));
   assert.deepEqual(Contents, []);

@@ -93,7 +93,7 @@ test('op explain shows a question, which can be answered only once', async () =>
   assert.equal(wrong.code, 2);
   assert.match(
     wrong.stderr,
-    /^error: Cannot decide "maybe" for "ToyZone-\d+": it asks ".*"\n {2}expected: one of approve, reject$/m,
+    /^error: Cannot decide "maybe" for "ToyZone-\d+": the operation asks ".*"\n {2}expected: one of approve, reject$/m,
   );
   const approved = await op('approve', run.id, '--reason', 'looks right');
   assert.equal(approved.code, 0, approved.stderr);
@@ -314,7 +314,7 @@ test('without a worker, op explain shows the last reported status and a decision
     assert.equal(late.code, 4);
     assert.match(
       late.stderr,
-      /^error: "decide" for "ToyZone-\d+" is queued: no worker on task queue "[\w-]+" has picked it up yet\n {2}expected: a running Temporal worker/,
+      /^error: "decide" for "ToyZone-\d+" is queued: no Temporal worker on task queue "[\w-]+" has picked it up yet\n {2}expected: a running Temporal worker/,
     );
   } finally {
     await toys.startWorker();

@@ -89,7 +89,7 @@ suite('commands', () => {
     const both = await runInProcess('service', 'list', 'zone04', '--zone', 'zone03');
     assert.deepEqual(
       [both.code, both.stderr.split('\n')[0]],
-      [2, 'error: --zone zone03 contradicts the argument zone04'],
+      [2, 'error: --zone zone03 contradicts the zone argument zone04'],
     );
   });
 

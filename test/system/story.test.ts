@@ -313,7 +313,10 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
     assert.match(explanation, /^No Temporal worker on task queue "zonewright" responded/m);
     const late = await run('op', 'decide', broken, 'roll-back');
     assert.equal(late.code, 4);
-    assert.match(late.stderr, /is queued: no worker on task queue "zonewright" has picked it up yet/);
+    assert.match(
+      late.stderr,
+      /is queued: no Temporal worker on task queue "zonewright" has picked it up yet/,
+    );
     await good('sandbox', 'up');
     // The queued decision may already have been delivered to the new worker.
     const again = await run('op', 'decide', broken, 'roll-back', '--reason', 'as expected');

@@ -223,7 +223,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
       await until('the launch', 60, () => awsProxy().hasFaultFired('RunInstances'));
       await terminateOperation(JOIN);
       const { stdout } = await good('node', 'remove', ZONE, WORKER, '--plan');
-      assert.match(stdout, /partly created, no known instance/);
+      assert.match(stdout, /partly created, no known EC2 instance/);
       await good('node', 'remove', ZONE, WORKER, '--yes');
     } finally {
       await awsProxy().clearFaults();

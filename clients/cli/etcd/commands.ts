@@ -88,7 +88,7 @@ function addBackupCommands(etcd: CliCommand): void {
   etcd
     .command('backups')
     .argument('<zone>', ZONE)
-    .description("list a zone's backups, their verification state and the rules that keep them")
+    .description("list a zone's backups, their verification state and the retention rules that keep them")
     .example('etcd backups zone03')
     .action(commandAction(list));
   etcd

@@ -83,7 +83,7 @@ function detailsText(details: ScheduleDetails): string {
   const lines = [
     `${id}: ${type} of ${zone}, every ${formatDuration(everyMs)}`,
     stateText(details),
-    `started ${taken}; skipped ${skipped} because the previous run was still open; missed ${missed} while Temporal was unavailable`,
+    `started ${taken} operations; skipped ${skipped} because the previous run was still open; missed ${missed} while Temporal was unavailable`,
     ...running.map((operation) => `running: ${operation}`),
   ];
   if (note !== '') lines.push(`note: ${printable(note)}`);

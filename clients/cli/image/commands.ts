@@ -27,12 +27,15 @@ const addBakeCommand = (image: CliCommand): CliCommand =>
         '--kubernetes <version>',
         `Kubernetes version (default: the recipe's, or ${DEFAULT_KUBERNETES_VERSION})`,
       )
-      .option('--log', "also print the logs of the bake's instances")
+      .option('--log', 'also print the logs of the EC2 instances that build and test the image')
       .option('--source <image>', 'id or name of the source AMI, if the recipe specifies none')
-      .option('--instance-type <type>', "instance type of the builder (default: the recipe's)")
+      .option(
+        '--instance-type <type>',
+        "instance type of the EC2 instance that builds the image (default: the recipe's)",
+      )
       .option(
         '--availability-zone <name>',
-        'availability zone of the builder (default: any that offers the instance type)',
+        'availability zone of the EC2 instance that builds the image (default: any that offers the instance type)',
       )
       .description('bake an AMI from a recipe, or reuse an existing AMI with the same content')
       .example('image bake builtin:zone', 'Bake the standard image for zone machines')

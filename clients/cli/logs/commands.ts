@@ -39,13 +39,13 @@ export function addServiceLogsCommand(service: CliCommand): void {
   withLogOptions(
     service.command('logs').argument('<zone>', 'zone name').argument('<service>', 'service name'),
   )
-    .option('--instance <number>', 'only this instance, e.g. 7 for web@7', integerParser(1))
+    .option('--instance <number>', 'only this service instance, e.g. 7 for web@7', integerParser(1))
     .option('--previous', 'show the logs from before the last container restart')
     .option('--gone', 'include deleted instances (requires "monitoring: true")')
     .description("print the logs of a service's instances")
     .example(
       'service logs zone03 web --follow',
-      'Stream logs, including those of instances that a roll starts later',
+      'Stream logs, including those of service instances that a later rollout starts',
     )
     .action(commandAction(serviceLogs));
 }
@@ -55,7 +55,9 @@ export function addNodeLogsCommand(node: CliCommand): void {
     node.command('logs').argument('<zone>', 'zone name').argument('<node>', 'machine name, e.g. worker-2'),
   )
     .option('--unit <unit>', 'only this systemd unit')
-    .description('print the journal of a machine (with "monitoring: true", also of a terminated one)')
+    .description(
+      'print a machine\'s systemd journal (with "monitoring: true", even after the machine is terminated)',
+    )
     .example('node logs zone03 worker-2 --unit kubelet --since 10m')
     .action(commandAction(nodeLogs));
 }
@@ -144,7 +146,7 @@ async function showStoredLogs(
   if (spec.monitoring !== true)
     throw new ClientError(EXIT.refused, `Cannot search the logs of "${zone}": the zone does not store logs`, {
       expectation:
-        'a zone with "monitoring: true"; use "node logs" or "service logs" for running machines and instances',
+        'a zone with "monitoring: true"; use "node logs" or "service logs" for running machines and service instances',
     });
   const names = new Map(
     listZoneMachines(manifest).map(({ machine, instanceId = '' }) => [instanceId, machine]),
@@ -195,7 +197,7 @@ async function readThroughTunnel(
     // Ctrl-C also closes the tunnel, which must not count as a failure.
     void waitForShutdownSignal().then(() => stop.abort());
     void ended.then(() => {
-      if (!stop.signal.aborted) problem('The tunnel to the zone closed: some lines are missing');
+      if (!stop.signal.aborted) problem('The tunnel to the zone closed: some log lines are missing');
       stop.abort();
     });
     try {

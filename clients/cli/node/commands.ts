@@ -13,7 +13,7 @@ import { parseDuration } from '../shared/operation-options.ts';
 const NODE = 'machine name (e.g. worker-2), instance id or Kubernetes node name';
 const MACHINE = 'name of the new machine, e.g. worker-2 (default: the lowest free number)';
 const FORCE = 'also delete pods that have no controller';
-const DRAIN_DEADLINE = 'ask what to do if the drain takes longer than this (default: 15m)';
+const DRAIN_DEADLINE = 'ask the operator what to do if the drain takes longer than this (default: 15m)';
 
 export function addNodeCommands(program: CliCommand): void {
   const node = program.command('node').description("add, list, label, replace and remove a zone's nodes");
@@ -25,7 +25,7 @@ export function addNodeCommands(program: CliCommand): void {
       .option('--role <role>', 'worker, director (control plane) or border (edge)', 'worker')
       .option(
         '--pool <number>',
-        'index of the worker pool in the zone file, from 0 (required if there are several)',
+        'index of the worker node pool in the zone file, from 0 (required if there are several)',
         parseWholeNumber,
       )
       .option('--machine <name>', MACHINE)
@@ -40,13 +40,13 @@ export function addNodeCommands(program: CliCommand): void {
   setStartOperationAction(
     node
       .command('join-script')
-      .argument('<zone>', 'name of a zone whose zone file has "hosts"')
-      .option('--address <address>', 'IP address of the host (required)')
+      .argument('<zone>', 'name of a zone whose zone file has a "hosts" section (for machines outside EC2)')
+      .option('--address <address>', 'IP address of the external host (required)')
       .option(
         '--via <id>',
-        'gateway or interface that routes from the VPC to the host: tgw-…, vgw-… or eni-… (required)',
+        'gateway or interface that routes from the VPC to the external host: tgw-…, vgw-… or eni-… (required)',
       )
-      .option('--out <folder>', 'folder to write the script to (default: join-<zone>-<machine>)')
+      .option('--out <folder>', 'folder to write the join script to (default: join-<zone>-<machine>)')
       .option('--expires <duration>', 'lifetime of the join token (default: 30m)', parseDuration)
       .option('--machine <name>', MACHINE)
       .description('write a join script for a host outside EC2, and wait for the host to join')
@@ -97,7 +97,7 @@ export function addNodeCommands(program: CliCommand): void {
       .argument('<node>', NODE)
       .option(
         '--pool <number>',
-        "index of the worker pool in the zone file, from 0 (default: the old node's pool)",
+        "index of the worker node pool in the zone file, from 0 (default: the old node's pool)",
         parseWholeNumber,
       )
       .option('--force', FORCE)

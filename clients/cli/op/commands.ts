@@ -30,7 +30,9 @@ const addCleanUpCommand = (op: CliCommand): CliCommand =>
         'create or update a schedule with this interval instead of running now',
         parseDuration,
       )
-      .description('find resources left by terminated operations, and write their missing records')
+      .description(
+        'find resources left by terminated operations, and write missing operation records to the zone store',
+      )
       .example('op clean-up', 'List the leftovers')
       .example('op clean-up --remove --every 24h', 'Delete leftovers once a day'),
     async (sources, { remove = false }: { remove?: boolean }) =>
@@ -39,7 +41,7 @@ const addCleanUpCommand = (op: CliCommand): CliCommand =>
 
 function addExplainCommand(op: CliCommand): void {
   op.command('explain')
-    .argument('<run>', 'operation id, optionally with a run suffix')
+    .argument('<run>', 'operation id, optionally with a suffix that selects one Temporal run')
     .description('explain what an operation is waiting for, its deadline, and what you can do')
     .example('op explain roll-zone03-web')
     .action(

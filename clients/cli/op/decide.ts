@@ -67,7 +67,7 @@ function openQuestion({ operation, state, question, decisions }: Explanation, ch
   if (question !== undefined) {
     throw new ClientError(
       EXIT.usage,
-      `Cannot decide "${choice}" for "${operation}": it asks "${question.text}"`,
+      `Cannot decide "${choice}" for "${operation}": the operation asks "${question.text}"`,
       {
         expectation: `one of ${question.choices.join(', ')}`,
       },

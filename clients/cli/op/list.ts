@@ -114,7 +114,9 @@ async function list(
 async function warnOfUnservedVersions({ client }: TemporalSession, output: Output): Promise<void> {
   const { missingWorkerAdvice, versionsWithoutWorkers } = await import('../../../connections/pollers.ts');
   for (const one of await versionsWithoutWorkers(client, TASK_QUEUES.workflows))
-    output.progress(`warning: no worker runs version ${one.version}, so ${missingWorkerAdvice(one)}`);
+    output.progress(
+      `warning: no Temporal worker runs version ${one.version}, so ${missingWorkerAdvice(one)}`,
+    );
 }
 
 /** @throws {ClientError} if the zone name is invalid */

@@ -14,7 +14,11 @@ import { withFollowOptions } from '../shared/operation-options.ts';
 import type { TimelineFormat } from './timeline.ts';
 
 export function addOpShowCommand(op: CliCommand): void {
-  withFollowOptions(op.command('show').argument('<run>', 'operation id, optionally with a run suffix'))
+  withFollowOptions(
+    op
+      .command('show')
+      .argument('<run>', 'operation id, optionally with a suffix that selects one Temporal run'),
+  )
     .option('--follow', 'follow the operation until it ends (implied by --wait)')
     .addOption(
       new Option('--timeline [form]', 'print a timeline as an SVG image or an HTML page')
@@ -116,7 +120,7 @@ async function showEnded(session: TemporalSession, output: Output, operation: Op
   const found = progress === undefined ? await tryReadRecord(session, operation.operation) : undefined;
   const record = found instanceof Error ? undefined : found;
   const steps = progress?.steps ?? record?.steps;
-  const noWorker = `No Temporal worker is responding, and ${found instanceof Error ? `the operation's record cannot be read: ${found.message}` : 'the operation has no record'}`;
+  const noWorker = `No Temporal worker is responding, and ${found instanceof Error ? `the operation's record cannot be read: ${found.message}` : 'the operation has no record in the zone store'}`;
   const { state, headline: error, decisions } = explanation;
   const failed = state === 'done' ? {} : { error: { message: error } };
   const lines = steps === undefined ? [noWorker] : tree(steps, output);

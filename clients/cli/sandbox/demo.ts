@@ -207,6 +207,6 @@ export function demoZoneOf({ zone, domain, made, spec }: ZoneManifest): DemoZone
   const association = made.find(({ kind }) => kind === 'elastic-ip-association');
   const allocation = (association?.plan as { allocationId?: string } | undefined)?.allocationId;
   const ip = made.find(({ kind, ref }) => kind === 'elastic-ip' && ref?.id === allocation)?.ref?.['publicIp'];
-  if (typeof ip !== 'string') throw new Error(`Cannot find the border of "${domain}" in its manifest`);
+  if (typeof ip !== 'string') throw new Error(`Cannot find the border of "${domain}" in its zone manifest`);
   return { zone, domain, border: ip, allowsSsh: spec.border.sshFrom.length > 0 };
 }

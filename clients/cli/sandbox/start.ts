@@ -184,7 +184,8 @@ async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void>
   const signal = AbortSignal.any([interrupted, failed.signal]);
   let isFirst = true;
   const onToolProgress = createProgressEstimator((line) => {
-    if (isFirst) narrator.print('  Obtaining missing tools. They are cached, so this happens once.');
+    if (isFirst)
+      narrator.print('  Downloading or building missing tools. They are cached, so this happens once.');
     isFirst = false;
     narrator.detail(`  tools: ${line}`);
   });

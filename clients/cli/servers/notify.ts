@@ -20,7 +20,11 @@ export function addNotifyCommands(program: CliCommand): void {
       .option('--file <file>', 'notification config file', 'notify.yaml')
       .example(`notify ${name} --file examples/notify.yaml`)
       .action(commandAction(run));
-  add('serve', 'send notifications about questions, failures and task queues without a worker', serve);
+  add(
+    'serve',
+    'send notifications about operations that need an answer or fail, and task queues without a Temporal worker',
+    serve,
+  );
   add('test', 'send a test notification to each receiver, ignoring quiet hours', test);
 }
 

@@ -22,15 +22,21 @@ export function addServerCommands(program: CliCommand): void {
   program
     .command('worker')
     .description('run a Temporal worker, which executes operations')
-    .example('worker', 'Run all roles in one process')
+    .example('worker', 'Run all Temporal worker roles in one process')
     .example('worker --host aws --metrics 127.0.0.1:9464', 'Run only the AWS activities, with metrics')
-    .option('--host <roles>', 'comma-separated roles to run (default: workflows,aws,pki,keeper)')
-    .option('--take-over', 'start new operations on this version, even if a newer one is current')
+    .option(
+      '--host <roles>',
+      'comma-separated Temporal worker roles to run (default: workflows,aws,pki,keeper)',
+    )
+    .option(
+      '--take-over',
+      "start new operations on this Temporal worker's version, even if a newer one is current",
+    )
     .option(
       '--metrics <address:port>',
       'serve Prometheus metrics at this address (default: $ZONEWRIGHT_METRICS)',
     )
-    .option('--record <file>', 'log each AWS call to this file, without content, secrets or account numbers')
+    .option('--record <file>', 'log each AWS call to this file, without payloads, secrets or account numbers')
     .action(
       commandAction((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))),
     );

@@ -8,13 +8,15 @@ export function addWorkersCommands(program: CliCommand): void {
   const workers = program.command('workers').description('list and promote Temporal worker versions');
   workers
     .command('versions')
-    .description('list worker versions, and show which is current and which can be stopped')
+    .description('list Temporal worker versions, and show which is current and which can be stopped')
     .example('workers versions')
     .action(commandAction(versions));
   workers
     .command('promote')
     .argument('<version>', 'a version from "workers versions"')
-    .description('start new operations on this version; also use it to roll back to an earlier one')
+    .description(
+      'start new operations on this Temporal worker version; also use it to roll back to an earlier one',
+    )
     .example('workers promote 3f9a1c2b7d4e')
     .action(commandAction(promote));
 }
@@ -22,7 +24,7 @@ export function addWorkersCommands(program: CliCommand): void {
 const MEANING = {
   current: 'new operations start on this version',
   draining: 'has open operations: keep its workers',
-  drained: 'has no open operations: its workers can be stopped',
+  drained: 'has no open operations: its Temporal workers can be stopped',
   inactive: 'was never current',
 } as const;
 
@@ -36,7 +38,7 @@ async function versions(output: Output): Promise<ExitCode> {
       createdAt.slice(0, 16).replace('T', ' '),
       MEANING[state],
     ]);
-    const none = 'No workflow worker has connected yet';
+    const none = 'No Temporal workflow worker has connected yet';
     const text = rows.length > 0 ? formatTable(['version', 'state', 'first seen', 'meaning'], rows) : none;
     output.result({ format: 'versions/1', versions: found }, text);
     return EXIT.done;
@@ -54,15 +56,15 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
         expectation:
           found.length > 0
             ? `one of ${found.map((one) => one.version).join(', ')}`
-            : 'a running worker; start one with "zonewright worker"',
+            : 'a running Temporal worker; start one with "zonewright worker"',
       });
     }
     if (!(await promoteVersion(client, version, known))) {
       throw new ClientError(
         EXIT.refused,
-        `Cannot promote version "${version}": none of its workers is running`,
+        `Cannot promote version "${version}": none of its Temporal workers is running`,
         {
-          expectation: 'a running worker of this version, and no concurrent promotion',
+          expectation: 'a running Temporal worker of this version, and no concurrent promotion',
         },
       );
     }

@@ -16,12 +16,12 @@ const withRollOptions = (command: CliCommand): CliCommand =>
   command
     .option(
       '--batch <count>',
-      "instances to start at a time, e.g. 5 or 25% (default: the strategy's batch, or 25% but at least 10)",
+      `service instances to start at a time, e.g. 5 or 25% (default: "batch" in the service's strategy, or 25% but at least 10)`,
       parseCountOrPercent,
     )
     .option(
       '--soak <duration>',
-      "how long new instances must stay healthy before the old ones are deleted (default: the strategy's soak_seconds, or 10s)",
+      `how long new instances must stay healthy before the old ones are deleted (default: "soak_seconds" in the service's strategy, or 10s)`,
       parseDurationOrZero,
     )
     .option('--give-up <duration>', 'timeout for each wait in the rollout (default: 10m)', parseDuration);
@@ -87,8 +87,8 @@ export function addServiceCommands(program: CliCommand): void {
 
   setStartOperationAction(
     rollCommand('scale')
-      .argument('<instances>', 'number of instances, or "all" for one on each eligible worker node')
-      .description('change the number of instances without restarting the others')
+      .argument('<instances>', 'number of service instances, or "all" for one on each eligible worker node')
+      .description("change a service's number of instances without restarting those that remain")
       .example('service scale zone03 web 8'),
     async (sources, zone: string, name: string, count: string, options: RollFlags) =>
       (await changes()).prepareServiceScale(sources, zone, name, count, options),

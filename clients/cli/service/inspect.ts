@@ -55,7 +55,7 @@ export function addReadOnlyServiceCommands(service: CliCommand): void {
   service
     .command('routes')
     .argument('[zone]', 'zone name (default: the only active zone)')
-    .description("show a zone's registered instances and the live state of its routers")
+    .description("show a zone's registered service instances and the live state of its HAProxy routers")
     .example('service routes zone03')
     .action(commandAction(routes));
 }

@@ -48,7 +48,7 @@ export function routesText(domain: string, state: DiscoveryState): string {
         ([id, report]) => `${id}  ${routerText(report)}`,
       ),
       ...(nodeRouters
-        ? [`${nodeRouters.upToDate} of ${nodeRouters.count} routers on worker nodes are up to date`]
+        ? [`${nodeRouters.upToDate} of ${nodeRouters.count} HAProxy routers on worker nodes are up to date`]
         : []),
     ]),
     ...list(
@@ -56,7 +56,7 @@ export function routesText(domain: string, state: DiscoveryState): string {
       Object.entries(certificates).map(([host, one]) => `${host}  ${certificateText(one)}`),
     ),
     ...list(
-      'frozen services (no instance is registered, so routers keep the last known ones):',
+      'frozen services (no instance is registered, so HAProxy routers keep the last known instances):',
       frozen.map((service) => service),
     ),
     ...list(

@@ -50,7 +50,7 @@ function serviceText({ service, domain, recorded, urls, instances }: ServiceDeta
     `changed    ${at} by ${operation}`,
     '',
     instances === undefined
-      ? "Instance status is unknown: the zone's Temporal worker is not responding"
+      ? "Service instance status is unknown: the zone's Temporal worker is not responding"
       : formatTable(
           ['instance', 'node', 'address', 'status', 'restarts'],
           instances.map((one) => [

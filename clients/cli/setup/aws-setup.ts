@@ -141,13 +141,13 @@ function nextSteps(
   });
   const records = zoneFileLines(delegationRecord(environment.domain, servers));
   return [
-    ...(records.length === 0 ? [] : ['Add these records to the parent domain:', '', ...records, '']),
+    ...(records.length === 0 ? [] : ['Add these DNS records to the parent domain:', '', ...records, '']),
     'Add this to the context file of every user and Temporal worker:',
     '',
     settings,
     trusted.length > 0
-      ? `Workers with these settings must run as ${trusted.join(' or ')}, or with their own instance profile.`
-      : 'On EC2, give each worker the instance profile "zonewright-worker-<host>". To use these roles elsewhere, run this command again with --trust.',
+      ? `Temporal workers with these settings must run as ${trusted.join(' or ')}, or with their own instance profile.`
+      : 'On EC2, give each Temporal worker the instance profile "zonewright-worker-<host>". To use these roles elsewhere, run this command again with --trust.',
     'Then run "zonewright doctor" to see what is still missing.',
   ].join('\n');
 }

@@ -12,7 +12,7 @@ export function addAwsCommands(program: CliCommand): void {
     .addOption(
       new Option(
         '--host <host>',
-        'only the policies of this worker role; "zone" is the permissions boundary of zone machines',
+        'only the policies of this Temporal worker role; "zone" is the permissions boundary of zone machines',
       ).choices(IAM_POLICY_NAMES),
     )
     .description('print the IAM policies that the Temporal workers need, as JSON')
@@ -22,7 +22,7 @@ export function addAwsCommands(program: CliCommand): void {
     .command('setup')
     .option(
       '--trust <arn...>',
-      'IAM principals that may assume the worker roles, in addition to EC2 instances',
+      "IAM principals that may assume the Temporal workers' IAM roles, in addition to EC2 instances",
     )
     .option('--template', 'print the CloudFormation template and change nothing')
     .option('--plan', 'preview the changes without applying them')
@@ -31,7 +31,7 @@ export function addAwsCommands(program: CliCommand): void {
     .example('aws setup --plan', 'Preview the changes')
     .example(
       'aws setup --trust arn:aws:iam::123456789012:role/ops',
-      'Set up the account for workers that run outside EC2',
+      'Set up the account for Temporal workers that run outside EC2',
     )
     .action(
       commandAction(async (output, options: AwsSetupOptions) =>

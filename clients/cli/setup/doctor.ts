@@ -10,7 +10,9 @@ export function addDoctorCommand(program: CliCommand): void {
     .command('doctor')
     .argument('[file]', "also check that the account's quotas allow the zone in this zone file")
     .addOption(
-      new Option('--host <host>', 'check only the permissions of this worker role').choices(WORKER_ROLES),
+      new Option('--host <host>', 'check only the permissions of this Temporal worker role').choices(
+        WORKER_ROLES,
+      ),
     )
     .description('check the AWS account, DNS and Temporal, and list what is missing')
     .example('doctor zone.yaml')

@@ -40,7 +40,7 @@ export function addInitCommand(program: CliCommand): void {
     .option('--namespace <name>', 'Temporal namespace (default: default)')
     .option(
       '--zone-proxy <host:port>',
-      'address at which zones reach the zone proxy (default: zone-proxy.<domain>:7234)',
+      'address of the zone proxy, which connects zones to Temporal (default: zone-proxy.<domain>:7234)',
     );
   const awsOptions = init.options.map((option) => option.attributeName());
   init
@@ -143,7 +143,7 @@ const sandboxSteps = (project: Project): string[] => [
   'Next steps, as root on Linux:',
   ...commandList([
     [commandLine(['sandbox', 'up']), 'start the sandbox, unless it is running'],
-    [`export ZONEWRIGHT_CONTEXT=${project.context}`, 'use it in this shell'],
+    [`export ZONEWRIGHT_CONTEXT=${project.context}`, 'use the sandbox in this shell'],
     ...zoneSteps(project),
   ]),
 ];

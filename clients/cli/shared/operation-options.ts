@@ -40,7 +40,7 @@ export const withFollowOptions = (command: CliCommand): CliCommand => command.ad
 const waitOption = (): Option =>
   new Option(
     '--wait <duration>',
-    'stop following after this long and exit with 4; the operation keeps running',
+    'stop following after this long and exit with code 4; the operation keeps running',
   ).argParser(parseDuration);
 
 /** `--reason` for commands that change an existing operation, schedule or backup. */

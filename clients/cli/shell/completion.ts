@@ -27,7 +27,7 @@ export function addCompletionCommand(program: CliCommand): void {
   program
     .command('completion')
     .addArgument(new Argument('<shell>', 'shell to complete for').choices(Object.keys(SHELLS)))
-    .argument('[words...]', 'used by the script: print the completions of the last word')
+    .argument('[words...]', 'used by the completion script: print the completions of the last word')
     .description('print a shell completion script')
     .example('completion bash', 'Print the script; load it with: source <(zonewright completion bash)')
     .action(

@@ -74,11 +74,11 @@ export function addZoneCommands(program: CliCommand): void {
       .option('--svg', 'print the plan as an SVG diagram and change nothing')
       .option(
         '--image',
-        'also move to the image that the recipe builds now (default: keep the current image)',
+        "also move the machines to the image that the zone's recipe currently builds (default: keep the current image)",
       )
       .description("update a zone's machines, ports, labels and tags to match its zone file")
       .example('zone update zone.yaml --plan', 'Preview the changes')
-      .example('zone update zone.yaml --image', 'Apply them and move to a new image'),
+      .example('zone update zone.yaml --image', 'Apply the changes and move to a new image'),
     async (sources, file: string, options: { readonly image?: true }) =>
       (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
@@ -117,7 +117,7 @@ export function addZoneCommands(program: CliCommand): void {
     zone
       .command('wipe')
       .argument('<zone>', 'zone name')
-      .description('delete a zone whose manifest is lost, finding its AWS resources by their tags')
+      .description('delete a zone whose zone manifest is lost, finding its AWS resources by their tags')
       .example('zone wipe zone03 --plan', 'List what would be deleted'),
     async (sources, name: string) =>
       (await import('../../requests/wipe-zone.ts')).prepareWipeZone(sources, name),
@@ -136,7 +136,7 @@ const addAdoptCommand = (zone: CliCommand): CliCommand =>
     zone
       .command('adopt')
       .argument('<zone>', 'zone name')
-      .option('--remove', "also delete resources that have the zone's tags but are not in a manifest")
+      .option('--remove', "also delete resources that have the zone's tags but are not in a zone manifest")
       .description("take over an existing zone after Temporal's data was lost or replaced")
       .example('zone adopt zone03 --plan', 'Show what remains of the zone'),
     async (sources, name: string, options: { readonly remove?: true }) =>
@@ -164,7 +164,7 @@ function addUpgradeCommand(zone: CliCommand): void {
       )
       .option('--svg', 'print the new zone as an SVG diagram and change nothing')
       .description(
-        'replace a zone with a new one (blue/green); an abort rolls back until the old zone is being destroyed',
+        'replace a zone with a new one (blue/green); aborting rolls back, unless destruction of the old zone has begun',
       )
       .example('zone upgrade zone03 --file zone04.yaml --soak 1h'),
     async (sources, name: string, options: UpgradeOptions) =>

@@ -11,7 +11,9 @@ export function addHealthCommands(zone: CliCommand): void {
   zone
     .command('health')
     .argument('<zone>', 'zone name')
-    .description('check each layer of a zone, from etcd to the routers; exits with 1 if one is unhealthy')
+    .description(
+      'check each layer of a zone, from etcd to the HAProxy routers; exits with 1 if one is unhealthy',
+    )
     .example('zone health zone03')
     .action(commandAction(health));
 
@@ -24,7 +26,7 @@ export function addHealthCommands(zone: CliCommand): void {
         'create or update a schedule with this interval instead of running now',
         parseDuration,
       )
-      .description("report differences between a zone's AWS resources and its manifest")
+      .description("report differences between a zone's AWS resources and its zone manifest")
       .example('zone drift zone03')
       .example('zone drift zone03 --every 24h', 'Check once a day'),
     async (sources, name: string) =>
@@ -83,7 +85,7 @@ async function unreachableError(
   const old = borders.find(({ activities }) => activities?.includes('cluster.watch') !== true);
   const running = borders.map(({ machine, release }) => `; ${machine} runs zonewright ${release}`).join('');
   const reason = old
-    ? 'its border is too old to report health'
+    ? 'its border runs an image that is too old to report health'
     : "the zone's Temporal worker is not responding";
   const expected = old ? `a newer border: run "${migrateCommand(zone)}"` : 'a border that is running';
   const message = [`Cannot inspect ${domain}: ${reason}${running}`, ...expired].join('; ');

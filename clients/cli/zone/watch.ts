@@ -50,7 +50,9 @@ async function watch(output: Output, name: string, { after, most, end }: Options
       const ended = await withAws(context, (aws) =>
         stopZoneWatch(client, aws, { bucket, zone }, `ended by ${currentUserIdentity()}`),
       );
-      const text = ended ? `${zone} is no longer watched` : `${zone} is not being watched`;
+      const text = ended
+        ? `${zone} is no longer watched: automatic machine replacement is off`
+        : `${zone} is not being watched: automatic machine replacement is already off`;
       return output.result({ format: 'watch/1', zone, watched: false }, text);
     }
     const { zone, environment, createdAt } = await findActiveZone(name, context);
@@ -63,7 +65,7 @@ async function watch(output: Output, name: string, { after, most, end }: Options
     );
     output.result(
       { format: 'watch/1', zone, watched: true, ...rules },
-      `${zone} is watched: ${autoReplaceRulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
+      `${zone} is watched for automatic machine replacement: ${autoReplaceRulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
     );
   });
 }
