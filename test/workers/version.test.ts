@@ -259,7 +259,10 @@ suite('releases side by side', () => {
       () => cli(t, 'op', 'list', '--zone', 'zone07'),
       ({ stdout }) => stdout.includes('drift-zone07'),
     );
-    assert.match(stderr, new RegExp(`no worker runs version ${old.version}, so new operations cannot start`));
+    assert.match(
+      stderr,
+      new RegExp(`no Temporal worker runs version ${old.version}, so new operations cannot start`),
+    );
     await eventually(
       () => cli(t, 'op', 'explain', 'drift-zone07'),
       (explained) => explained.stderr.includes(`(version ${old.version})`),
