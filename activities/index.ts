@@ -17,8 +17,8 @@ import { adoptionMutations } from './zone/adoption-mutations.ts';
 import { scheduleMutations } from './zone/schedule-mutations.ts';
 import { servicesRecordMutations } from './service/record-mutations.ts';
 import { storeMutations } from './store/store-mutations.ts';
-import type { Clients } from './cloud/aws/clients.ts';
-import { fenceReader, cachedLeaseChecks } from './cloud/fences.ts';
+import type { WorkerAwsClients } from './cloud/aws/clients.ts';
+import { createFencingTokenReader, createZoneLockCheckCache } from './cloud/fences.ts';
 import { planStore } from './cloud/store/plans.ts';
 import { authorityHandler } from './pki/authority-handler.ts';
 import {
@@ -49,9 +49,9 @@ import {
   subnetHandler,
   vpcHandler,
 } from './network/vpc-handlers.ts';
-import { asMutations, asQueries } from './runtime/wrappers.ts';
+import { guardMutationsWithZoneLock, asReadOnlyActivities } from './runtime/wrappers.ts';
 import type { ResourceHandlers, HandlerSettings } from './runtime/handler-types.ts';
-import { activitiesForHandlers } from './runtime/handler-activities.ts';
+import { createActivitiesForResourceKinds } from './runtime/handler-activities.ts';
 import { accountQueries } from './iam/account-queries.ts';
 import { adoptionQueries } from './zone/adoption-queries.ts';
 import { backupQueries } from './etcd/backup-queries.ts';
@@ -71,7 +71,10 @@ type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
 
 /** Creates the resource handlers that only need AWS credentials. Omitting a kind is a compile error. */
-export const createAwsHandlers = (clients: Clients, settings: StoreSettings & RoleSettings): AwsHandlers => ({
+export const createAwsHandlers = (
+  clients: WorkerAwsClients,
+  settings: StoreSettings & RoleSettings,
+): AwsHandlers => ({
   vpc: vpcHandler(clients),
   'internet-gateway': internetGatewayHandler(clients),
   subnet: subnetHandler(clients),
@@ -105,7 +108,7 @@ export const createAwsHandlers = (clients: Clients, settings: StoreSettings & Ro
 });
 
 export const createPkiHandlers = (
-  clients: Clients,
+  clients: WorkerAwsClients,
   settings: StoreSettings & Pick<HandlerSettings, 'pollMs'>,
 ): PkiHandlers => ({
   authority: authorityHandler(clients, settings),
@@ -113,21 +116,25 @@ export const createPkiHandlers = (
 });
 
 /** Creates the activities of the `aws` task queue. */
-export function createActivities(clients: Clients, settings: ActivitySettings) {
+export function createActivities(clients: WorkerAwsClients, settings: ActivitySettings) {
   const handlers = createAwsHandlers(clients, settings);
   // Cleanup also lists and deletes CAs and certificates that were left behind, which needs no access to the CA keys.
   const swept = { ...handlers, ...createPkiHandlers(clients, settings) };
-  const permits = cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
+  const permits = createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket));
   return {
-    ...activitiesForHandlers(handlers, { ...settings, permits }),
-    ...asMutations(createMutations(clients, swept, settings), permits),
-    ...asQueries(createAwsQueries(clients, swept, settings)),
+    ...createActivitiesForResourceKinds(handlers, { ...settings, permits }),
+    ...guardMutationsWithZoneLock(createMutations(clients, swept, settings), permits),
+    ...asReadOnlyActivities(createAwsQueries(clients, swept, settings)),
   };
 }
 
 /** Creates the activities that also need a Temporal client. They run on the `aws` task queue too. */
-export const createTemporalActivities = (clients: Clients, temporal: Client, settings: StoreSettings) =>
-  asMutations(
+export const createTemporalActivities = (
+  clients: WorkerAwsClients,
+  temporal: Client,
+  settings: StoreSettings,
+) =>
+  guardMutationsWithZoneLock(
     {
       ...cleanUpMutations(
         clients,
@@ -138,14 +145,14 @@ export const createTemporalActivities = (clients: Clients, temporal: Client, set
       ...adoptionMutations(clients, temporal, settings),
       ...scheduleMutations(clients, temporal, settings),
     },
-    cachedLeaseChecks(fenceReader(clients.s3, settings.bucket)),
+    createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket)),
   );
 
 /** Creates the activities for Temporal workers that are allowed to read CA keys. */
-export const createPkiActivities = (clients: Clients, settings: HandlerSettings & StoreSettings) =>
-  activitiesForHandlers(createPkiHandlers(clients, settings), {
+export const createPkiActivities = (clients: WorkerAwsClients, settings: HandlerSettings & StoreSettings) =>
+  createActivitiesForResourceKinds(createPkiHandlers(clients, settings), {
     ...settings,
-    permits: cachedLeaseChecks(fenceReader(clients.s3, settings.bucket)),
+    permits: createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket)),
   });
 
 /** Signatures of the read-only activities. Workflows import this with `import type`. */
@@ -162,7 +169,7 @@ export type MutationActivities = ReturnType<typeof createMutations> &
 
 /** Creates the mutations that have no undo. Each requires the calling operation's lease. */
 const createMutations = (
-  clients: Clients,
+  clients: WorkerAwsClients,
   handlers: Partial<ResourceHandlers>,
   settings: ActivitySettings,
 ) => ({
@@ -185,7 +192,7 @@ const createMutations = (
 
 /** Creates the read-only activities of the `aws` task queue. */
 export const createAwsQueries = (
-  clients: Clients,
+  clients: WorkerAwsClients,
   handlers: Partial<ResourceHandlers>,
   settings: ActivitySettings,
 ) => ({

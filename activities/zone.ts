@@ -10,7 +10,7 @@ import { probePodMutations } from './node/probe-pod-mutations.ts';
 import { restoreMutations } from './etcd/restore-mutations.ts';
 import { serviceMutations } from './service/service-mutations.ts';
 import { etcdAccessLookup } from './cloud/etcd/client.ts';
-import type { LeaseChecks } from './cloud/fences.ts';
+import type { ZoneLockCheckFactory } from './cloud/fences.ts';
 import { disruptionBudgetHandler } from './service/disruption-budget-handler.ts';
 import { discoveryMemberHandler, etcdMemberHandler, etcdVoterHandler } from './etcd/member-handlers.ts';
 import {
@@ -28,20 +28,20 @@ import {
   serviceScaleDownHandler,
   serviceDeregistrationHandler,
 } from './service/rollout-handlers.ts';
-import { asMutations, asQueries } from './runtime/wrappers.ts';
+import { guardMutationsWithZoneLock, asReadOnlyActivities } from './runtime/wrappers.ts';
 import { withFastPolling } from './runtime/polling.ts';
 import type { ResourceHandlers, HandlerSettings } from './runtime/handler-types.ts';
-import { activitiesForHandlers } from './runtime/handler-activities.ts';
+import { createActivitiesForResourceKinds } from './runtime/handler-activities.ts';
 import { clusterResourceQueries } from './zone/cluster-resource-queries.ts';
 import { discoveryQueries } from './service/discovery-queries.ts';
 import { etcdMemberQueries } from './etcd/member-queries.ts';
 import { healthQueries } from './zone/health-queries.ts';
-import { objectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
+import { kubernetesObjectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from './node/control-plane-queries.ts';
 import { nodeQueries } from './node/node-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
 import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
-import { withChangePolling } from './service/watch-changes.ts';
+import { withRetryOnServiceChanges } from './service/watch-changes.ts';
 import type { ZoneConnectionSettings } from './zone-access.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
@@ -69,16 +69,16 @@ export const createZoneHandlers = (
 /** Creates the activities of a zone's Temporal worker. */
 export const createZoneActivities = (
   access: ZoneConnectionSettings,
-  settings: HandlerSettings & { readonly permits: LeaseChecks },
+  settings: HandlerSettings & { readonly permits: ZoneLockCheckFactory },
 ) => {
   const handlers = createZoneHandlers(access, settings);
   const all = {
-    ...activitiesForHandlers(handlers, settings),
-    ...asMutations(
+    ...createActivitiesForResourceKinds(handlers, settings),
+    ...guardMutationsWithZoneLock(
       { ...createZoneMutations(access), ...etcdReconcileMutations(handlers, settings) },
       settings.permits,
     ),
-    ...asQueries({
+    ...asReadOnlyActivities({
       ...createZoneQueries(access),
       ...storedResourceQueries(access.kubernetes, access.backups.s3),
     }),
@@ -127,7 +127,7 @@ export function createZoneQueries({
     ...healthChecks,
     ...clusterResourceQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
-    ...objectQueries(kubernetes),
+    ...kubernetesObjectQueries(kubernetes),
     ...nodeQueries(kubernetes),
     ...serviceQueries({ kubernetes, discovery, gateSecret }),
   };
@@ -138,8 +138,8 @@ export const createServiceHandlers = (access: ServicesAccess, settings: Pick<Han
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),
   'service-definition': serviceDefinitionHandler(access),
-  'service-generation': withChangePolling(access, serviceGenerationHandler(access, settings)),
-  'service-growth': withChangePolling(access, serviceScaleUpHandler(access, settings)),
-  'service-withdrawal': withChangePolling(access, serviceDeregistrationHandler(access, settings)),
-  'service-shrink': withChangePolling(access, serviceScaleDownHandler(access, settings)),
+  'service-generation': withRetryOnServiceChanges(access, serviceGenerationHandler(access, settings)),
+  'service-growth': withRetryOnServiceChanges(access, serviceScaleUpHandler(access, settings)),
+  'service-withdrawal': withRetryOnServiceChanges(access, serviceDeregistrationHandler(access, settings)),
+  'service-shrink': withRetryOnServiceChanges(access, serviceScaleDownHandler(access, settings)),
 });

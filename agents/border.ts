@@ -3,7 +3,7 @@
  * into the service records that routers read, and the router agent. They share a process to save memory, but connect to
  * the discovery etcd as different users.
  */
-import { routerKey } from '../domain/discovery/keys.ts';
+import { routerReportKey } from '../domain/discovery/keys.ts';
 import { hasAgentSettings, readAgentSettings, type MachineConfig } from '../domain/machine-config.ts';
 import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR } from '../domain/machines/haproxy.ts';
 import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
@@ -11,7 +11,12 @@ import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitor
 import { SIGN_IN_FILES, SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
 import { connectToDiscoveryEtcd } from './discovery/client.ts';
 import { runRoutingTableController } from './discovery/projector.ts';
-import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
+import {
+  discoveryEtcdConnectionSettings,
+  readMachineConfig,
+  runUntilStopped,
+  requiredEnv,
+} from './host/settings.ts';
 import { HaproxyProcess } from './router/haproxy-process.ts';
 import type { HttpsOptions } from './router/https.ts';
 import { RouterMetrics } from './router/metrics.ts';
@@ -41,11 +46,18 @@ function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMet
 
 await runUntilStopped((signal) =>
   Promise.all([
-    runRoutingTableController({ signal, access: discoveryAccess(config, 'discovery-projector') }),
+    runRoutingTableController({
+      signal,
+      access: discoveryEtcdConnectionSettings(config, 'discovery-projector'),
+    }),
     runRouter({
       signal,
-      key: routerKey(instanceId),
-      open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-router'), routerKey(instanceId)),
+      key: routerReportKey(instanceId),
+      open: () =>
+        connectToDiscoveryEtcd(
+          discoveryEtcdConnectionSettings(config, 'discovery-router'),
+          routerReportKey(instanceId),
+        ),
       file: ROUTER_CONFIG_PATH,
       haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKET_DIR}/master.sock`),
       settings: {

@@ -2,7 +2,7 @@
 import { hasAgentSettings } from '../domain/machine-config.ts';
 import { NODE_ROUTER_SETTINGS } from '../domain/machines/haproxy.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
-import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
+import { servicesCaCertificateStoreKey } from '../domain/zone/steps/access-steps.ts';
 import { ServiceCredentials } from './credentials/credentials.ts';
 import { ServiceSecrets } from './credentials/secrets.ts';
 import { ReconcileTrigger, runReconcileLoop } from './discovery/reconcile-loop.ts';
@@ -31,7 +31,7 @@ await runUntilStopped(async (signal) => {
   const files = new MachineFiles('/');
   if (hasAgentSettings(config, NODE_ROUTER_SETTINGS)) {
     // Install the CA with which the node's router verifies TLS services. It can be absent if no public service uses TLS.
-    const text = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
+    const text = await store.get(servicesCaCertificateStoreKey({ facts: { storePrefix }, zone }));
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });
   }
   const credentials = new ServiceCredentials({

@@ -4,7 +4,7 @@ import { joinZone } from './join/join.ts';
 import { JoinReport } from './join/report.ts';
 import { ensureMachineConfig } from './join/user-data.ts';
 import { MachineFiles } from './host/files.ts';
-import { readNodeFacts, readUserData } from './host/metadata.ts';
+import { readMachineMetadata, readUserData } from './host/metadata.ts';
 import { openStoreDirectOrViaRelay } from './host/relayed-store.ts';
 import { systemd } from './host/systemd.ts';
 
@@ -16,7 +16,7 @@ try {
       files,
       systemd,
       report,
-      readFacts: readNodeFacts,
+      readFacts: readMachineMetadata,
       openStore: openStoreDirectOrViaRelay,
       pollMs: 1000,
       healthMs: 300_000,

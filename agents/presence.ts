@@ -10,7 +10,12 @@ import { hasAgentSettings } from '../domain/machine-config.ts';
 import { NODE_ROUTER_SETTINGS } from '../domain/machines/haproxy.ts';
 import { connectToDiscoveryEtcd } from './discovery/client.ts';
 import { MachineFiles } from './host/files.ts';
-import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
+import {
+  discoveryEtcdConnectionSettings,
+  readMachineConfig,
+  runUntilStopped,
+  requiredEnv,
+} from './host/settings.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
 import { runRegistrationAgent } from './presence/presence.ts';
 import { runNodeRouter } from './router/node-router.ts';
@@ -34,7 +39,11 @@ function presence(signal: AbortSignal): Promise<void> {
     bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(),
     api: new KubernetesApi('/etc/kubernetes/kubelet.kubeconfig'),
     files: new MachineFiles('/'),
-    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-node'), agentLivenessKey(node)),
+    open: () =>
+      connectToDiscoveryEtcd(
+        discoveryEtcdConnectionSettings(config, 'discovery-node'),
+        agentLivenessKey(node),
+      ),
     isMachineStopping: () =>
       new Promise((resolve) => {
         execFile('systemctl', ['is-system-running'], (_error, state) => resolve(state.trim() === 'stopping'));

@@ -4,7 +4,7 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { stopSandbox } from '../sandbox/down.ts';
 import { readSandboxState, type SandboxState } from '../sandbox/state.ts';
-import { bringSandboxUp, type UpOptions } from '../sandbox/up.ts';
+import { bringSandboxUp, type StartSandboxOptions } from '../sandbox/up.ts';
 import { endChildren } from './cli.ts';
 
 const DEFAULT_HOME = '/var/lib/zonewright/bench';
@@ -39,7 +39,7 @@ export function takeDownOnSignal(): void {
 /** Runs `body` with a sandbox, and takes the sandbox down afterwards, also on failure. */
 export async function withSandbox<T>(
   body: (state: SandboxState) => Promise<T>,
-  options: Pick<UpOptions, 'workers'> = {},
+  options: Pick<StartSandboxOptions, 'workers'> = {},
 ): Promise<T> {
   try {
     return await body(await bringSandboxUp(options));

@@ -1,9 +1,9 @@
 /** Baselines for rollouts: updates the same pods with a Deployment or an Argo Rollout, behind a Service and kube-proxy. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
-import { apiServerPool, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
+import { apiServerConnectionPool, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
 import { findFreeLocalPort } from '../clients/access/free-port.ts';
-import { startLoad } from '../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../sandbox/load/load.ts';
 import { nodeOf } from '../test/agents/discovery-fixture.ts';
 import type { HollowZone } from '../test/services/hollow-zone.ts';
 
@@ -106,7 +106,7 @@ export class KubernetesUpdates {
   /** Updates all pods under load. The time ends when the controller reports completion; requests count until the old pods are gone. */
   async update(kind: Kind, replicas: number, version: number, rate: number): Promise<Update> {
     const name = nameOf(kind, replicas);
-    const load = startLoad({ url: await this.#url(name), rate, keepAlive: true });
+    const load = startHttpLoadGenerator({ url: await this.#url(name), rate, keepAlive: true });
     const began = performance.now();
     await this.#request('PATCH', `${pathOf(kind)}/${name}`, { spec: template(name, version) });
     await this.#done(kind, replicas);
@@ -156,7 +156,7 @@ export class KubernetesUpdates {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const answer = await fetch(new URL(path, this.#access.server), {
       method,
-      dispatcher: apiServerPool(this.#access),
+      dispatcher: apiServerConnectionPool(this.#access),
       headers: { 'content-type': type },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });

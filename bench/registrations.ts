@@ -5,8 +5,8 @@ import type { EtcdAccess } from '../activities/cloud/etcd/client.ts';
 import { outdatedRouters, readServiceRouting } from '../activities/service/routing.ts';
 import {
   agentLivenessKey,
-  definitionKey,
-  memberKey,
+  routingDefinitionKey,
+  discoveryMemberKey,
   instanceRegistrationKey,
 } from '../domain/discovery/keys.ts';
 
@@ -16,9 +16,9 @@ const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
 export async function measureRegistrations(access: EtcdAccess, count: number): Promise<number[]> {
   const put = (key: string, value: object) =>
     withDiscoveryEtcd(access, (client) => client.put(key).value(JSON.stringify(value)).exec());
-  await put(memberKey(NODE), { podCidr: '127.18.0.0/16', instanceId: 'i-0bench', name: 'worker-9' });
+  await put(discoveryMemberKey(NODE), { podCidr: '127.18.0.0/16', instanceId: 'i-0bench', name: 'worker-9' });
   await put(agentLivenessKey(NODE), { bootId: 'bench', at: new Date().toISOString() });
-  await put(definitionKey(SERVICE), { scheme: 'http', port: 8080 });
+  await put(routingDefinitionKey(SERVICE), { scheme: 'http', port: 8080 });
   const seconds: number[] = [];
   for (let number = 1; number <= count; number++) {
     const began = performance.now();

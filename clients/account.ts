@@ -35,7 +35,7 @@ export function accountMismatchIssues(
  *
  * @throws {InvalidInput} if they belong to another account, or the zone store is unusable
  */
-export async function verifyAccount(
+export async function verifyAwsAccount(
   aws: Pick<AwsClients, 'sts' | 's3'>,
   context: ZonewrightContext,
 ): Promise<string> {

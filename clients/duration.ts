@@ -1,6 +1,6 @@
 /** Durations in flags and Slack commands, written as in Kubernetes and Prometheus. */
 import ms from 'ms';
-import { noteDeprecated } from '../connections/deprecation.ts';
+import { printDeprecationWarning } from '../connections/deprecation.ts';
 import { MAX_DURATION_MS, YEAR } from '../domain/durations.ts';
 
 const PART = /(\d+(?:\.\d+)?|\.\d+) *([a-z]+) */giy;
@@ -16,7 +16,7 @@ export function parseDurationOrZeroMs(text: string): number | undefined {
   const total = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * unitMs(unit), 0);
   if (Number.isNaN(total)) return undefined;
   const note = ambiguousDurationWarning(text);
-  if (note !== undefined) noteDeprecated(note);
+  if (note !== undefined) printDeprecationWarning(note);
   return total === 0 ? 0 : Math.min(Math.max(1, Math.round(total)), MAX_DURATION_MS);
 }
 

@@ -2,6 +2,6 @@ import type { OnUnreadable } from '../domain/store/formats.ts';
 import { printableMessage } from '../domain/text/printable.ts';
 
 /** Warns the user that a listing skipped an unreadable document. */
-export const warnUnreadable: OnUnreadable = ({ message }) => {
+export const warnUnreadableDocument: OnUnreadable = ({ message }) => {
   process.stderr.write(`warning: skipped an unreadable document. ${printableMessage(message)}\n`);
 };

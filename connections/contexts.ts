@@ -8,12 +8,17 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { type ContextFile, contextSchema, sandboxContextFile, sandboxHomeIn } from '../domain/context.ts';
+import {
+  type ContextFile,
+  contextSchema,
+  sandboxContextFile,
+  sandboxHomeFromEnv,
+} from '../domain/context.ts';
 import { contextDeprecationNotes } from '../domain/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
-import { noteDeprecated } from './deprecation.ts';
+import { printDeprecationWarning } from './deprecation.ts';
 import { ClientError, EXIT } from './errors.ts';
 import { readFileUpToLimit } from './read-limited.ts';
 
@@ -47,7 +52,7 @@ export function contextPath(name: string): string {
 }
 
 const currentFile = (): string => join(configHome(), 'current-context');
-const sandboxFile = (): string => sandboxContextFile(sandboxHomeIn(process.env));
+const sandboxFile = (): string => sandboxContextFile(sandboxHomeFromEnv(process.env));
 const sandboxIsUp = (): boolean => existsSync(sandboxFile());
 
 /** Lists all context names, including `sandbox` while a sandbox is up. */
@@ -123,7 +128,7 @@ function fileContext(name: string): ZonewrightContext {
 function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
   const context = parse(contextSchema, parseYaml(readFileUpToLimit(path), where, contextSchema), where);
-  for (const note of contextDeprecationNotes(name, context.temporal)) noteDeprecated(note);
+  for (const note of contextDeprecationNotes(name, context.temporal)) printDeprecationWarning(note);
   return { name, ...context };
 }
 

@@ -74,7 +74,7 @@ async function describe(client: Client): Promise<WorkerVersions> {
 }
 
 /** Sets the current worker version. Returns false if `conflictToken` is stale or the version has no workers. */
-export async function setCurrentVersion(
+export async function setCurrentWorkerVersion(
   client: Client,
   version: string,
   conflictToken: Uint8Array,

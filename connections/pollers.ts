@@ -68,7 +68,7 @@ const pinnedVersionOf = ({
 };
 
 /** False if the operation is pinned to a worker version that has no workers, in which case a query would only time out. */
-export async function canBeQueried(client: Client, { taskQueue, raw }: Described): Promise<boolean> {
+export async function canOperationBeQueried(client: Client, { taskQueue, raw }: Described): Promise<boolean> {
   const version = pinnedVersionOf(raw);
   return version === undefined || isTaskQueuePolled(client, taskQueue, 'workflows', version);
 }

@@ -5,7 +5,7 @@ import { LOCK_MANAGER_WORKFLOW_TYPE } from '../domain/lock/messages.ts';
 import { ZONE_WATCH_WORKFLOW_TYPE } from '../domain/zone/operations/watch.ts';
 import {
   WORKER_DEPLOYMENT_NAME,
-  setCurrentVersion,
+  setCurrentWorkerVersion,
   workerVersions,
   type WorkerVersions,
 } from './deployments.ts';
@@ -25,12 +25,12 @@ const KEPT_VERSIONS = 50;
  * @param versions the versions as read before the change
  * @returns false if the versions have changed since, or no worker of this version runs
  */
-export async function promoteVersion(
+export async function promoteWorkerVersion(
   client: Client,
   version: string,
   { versions, conflictToken: seen }: WorkerVersions,
 ): Promise<boolean> {
-  if (!(await setCurrentVersion(client, version, seen))) return false;
+  if (!(await setCurrentWorkerVersion(client, version, seen))) return false;
   const createdAt = versions.find((one) => one.version === version)?.createdAt ?? '';
   // Also true if the version was current already, so that repeating an interrupted promotion completes it.
   const isRollback = versions.some((one) => one.createdAt > createdAt && one.activeSince !== undefined);
@@ -77,7 +77,7 @@ async function restartRun(client: Client, workflowId: string): Promise<void> {
  *
  * @returns the versions that were deleted
  */
-export async function deleteOldVersions(client: Client, keep = KEPT_VERSIONS): Promise<string[]> {
+export async function deleteOldWorkerVersions(client: Client, keep = KEPT_VERSIONS): Promise<string[]> {
   const { namespace, identity } = client.options;
   const { versions } = await workerVersions(client);
   const deleted: string[] = [];

@@ -9,7 +9,7 @@ import {
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import { readStored, refuseNewerObjectFormat } from '../domain/store/formats.ts';
+import { parseStoredJsonText, refuseNewerObjectFormat } from '../domain/store/formats.ts';
 import type { AwsClients } from './aws.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
@@ -79,7 +79,7 @@ export async function readDocument<S extends z.ZodType>(
   const text = await readObjectText(aws, object.bucket, object.key);
   return text === undefined
     ? undefined
-    : readStored(schema, text, `${what} "${object.bucket}/${object.key}"`);
+    : parseStoredJsonText(schema, text, `${what} "${object.bucket}/${object.key}"`);
 }
 
 /** Deletes all versions and delete markers of an object. */

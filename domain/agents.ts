@@ -3,7 +3,7 @@
  * bundle, its systemd unit and system user in the image, its certificates, its user in the discovery etcd and its
  * section of `machine.json`. The join agent starts the others from this table.
  */
-import { type Agent, type AgentCertificate, nodeExecStart } from './machines/agent.ts';
+import { type Agent, type AgentCertificate, nodeJsAgentExecStartLine } from './machines/agent.ts';
 import { credentialsAgent } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
 import { externalHostRelayAgent } from './machines/host-relay.ts';
@@ -14,7 +14,7 @@ import { dnsServerAgent } from './machines/names.ts';
 import { signInAgent } from './machines/sign-in.ts';
 import { sshdAgent } from './machines/ssh.ts';
 import { zoneWorker } from './machines/zone-worker.ts';
-import { nodeUser, projectorUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
+import { nodeUser, routingTableWriterEtcdUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
 import { nodeName } from './pki/facts.ts';
 
 const discoveryCertificate = (user: DiscoveryUser): AgentCertificate => ({
@@ -34,7 +34,7 @@ export const AGENTS = {
       service: [
         'RemainAfterExit=yes',
         'EnvironmentFile=-/etc/environment',
-        nodeExecStart('join'),
+        nodeJsAgentExecStartLine('join'),
         'Restart=on-failure',
         'RestartSec=5',
         'StandardOutput=journal+console',
@@ -77,7 +77,7 @@ export const AGENTS = {
         'SupplementaryGroups=zonewright-router',
         'EnvironmentFile=/etc/zonewright/node.env',
         'Environment=NODE_OPTIONS=--max-old-space-size=128',
-        nodeExecStart('presence'),
+        nodeJsAgentExecStartLine('presence'),
         'Restart=always',
         'RestartSec=1',
         'OOMScoreAdjust=-900',
@@ -90,7 +90,7 @@ export const AGENTS = {
     program: 'agents/border.ts',
     user: { name: 'zonewright-router', description: 'Projector and router agent' },
     certificates: {
-      'discovery-projector': ({ instanceId }) => discoveryCertificate(projectorUser(instanceId)),
+      'discovery-projector': ({ instanceId }) => discoveryCertificate(routingTableWriterEtcdUser(instanceId)),
       'discovery-router': ({ instanceId }) => discoveryCertificate(routerUser(instanceId)),
     },
     unit: {
@@ -101,7 +101,7 @@ export const AGENTS = {
         'StateDirectoryMode=0750',
         'EnvironmentFile=/etc/zonewright/node.env',
         'Environment=NODE_OPTIONS=--max-old-space-size=128',
-        nodeExecStart('border'),
+        nodeJsAgentExecStartLine('border'),
         'Restart=always',
         'RestartSec=1',
         'NoNewPrivileges=yes',

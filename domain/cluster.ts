@@ -1,6 +1,6 @@
 /** A snapshot of the health of a zone's Kubernetes cluster, for display. */
 import { INSTANCE_NUMBER_LABEL } from './discovery/values.ts';
-import { instancesText } from './services/state/instances.ts';
+import { formatServiceInstanceRange } from './services/state/instances.ts';
 import { isPodFinished, type PodView } from './zone/kubernetes/pods.ts';
 
 /** An instance of a service on a node. */
@@ -44,11 +44,14 @@ export const clusterProblems = ({ nodes = [], nodesUnseen, problems }: ClusterSt
 ];
 
 /** Counts the running pods of a node and lists its service instances. */
-export function nodeWorkload(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
+export function summarizeNodeWorkload(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
   const running = pods.filter((pod) => !isPodFinished(pod));
   const instances = running.flatMap(({ service, labels, ready }) => {
     if (service === undefined) return [];
-    const instance = instancesText(service, { first: Number(labels[INSTANCE_NUMBER_LABEL]), count: 1 });
+    const instance = formatServiceInstanceRange(service, {
+      first: Number(labels[INSTANCE_NUMBER_LABEL]),
+      count: 1,
+    });
     return [{ service, instance, ready }];
   });
   const byName = new Intl.Collator('en', { numeric: true });

@@ -188,7 +188,7 @@ export const contextSchema = z.strictObject({
 export type ContextFile = z.output<typeof contextSchema>;
 
 /** The sandbox's home directory, given a process's environment variables. */
-export const sandboxHomeIn = (env: Readonly<Record<string, string | undefined>>): string =>
+export const sandboxHomeFromEnv = (env: Readonly<Record<string, string | undefined>>): string =>
   env['ZONEWRIGHT_SANDBOX_HOME'] ?? '/var/lib/zonewright/sandbox';
 
 /** The context file that a running sandbox keeps in its home directory, readable by its owner only. */

@@ -71,7 +71,7 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
 ];
 
 /** Returns the user-facing wording of a text from a hashed plan or the ZoneWatch workflow. Others are unchanged. */
-export function displayText(text: string): string {
+export function rewordForDisplay(text: string): string {
   const rewording = REWORDINGS.find(([pattern]) => pattern.test(text));
   return rewording === undefined ? text : text.replace(...rewording);
 }

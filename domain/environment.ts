@@ -19,7 +19,7 @@ export type EnvironmentRecord = z.output<typeof environmentRecordSchema>;
 export const ENVIRONMENT_KEY = 'environment.json';
 
 /** Why a zone cannot be destroyed while the environment's DNS records point at it; `undefined` if they do not. */
-export function trafficBlockingDestroyReason(
+export function whyTrafficBlocksZoneDestroy(
   zone: string,
   record: EnvironmentRecord | undefined,
 ): string | undefined {

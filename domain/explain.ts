@@ -112,7 +112,7 @@ export const operationControlArgs = z.strictObject({
   actorName: z.string().min(1).optional(),
   reason: z.string().default(''),
 });
-export const decideArgs = operationControlArgs.extend({ question: z.string(), choice: z.string() });
+export const decisionArgsSchema = operationControlArgs.extend({ question: z.string(), choice: z.string() });
 
 export const pausedByUser = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
   actor: by,
@@ -126,7 +126,7 @@ export const formatPausedBy = (paused: NonNullable<Explanation['paused']>): stri
  *
  * @param escape applied to all text that a user or another program may have written
  */
-export function explanationText(
+export function operationStatusMarkdown(
   explanation: Explanation,
   escape: (text: string) => string = escapeMarkdown,
 ): string {

@@ -3,7 +3,7 @@ import { AGENTS } from './agents.ts';
 import type { Agents, AgentSettings } from './machines/agent.ts';
 import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { MACHINE_ROLES } from './pki/facts.ts';
-import { parseStored, readStored } from './store/formats.ts';
+import { parseStoredDocument, parseStoredJsonText } from './store/formats.ts';
 
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
@@ -74,7 +74,7 @@ const common = z.strictObject({
 });
 
 /** The common configuration plus one optional section for each agent that has settings. */
-export const machineConfigSchemaOf = (agents: Agents) =>
+export const buildMachineConfigSchema = (agents: Agents) =>
   common.extend(
     Object.fromEntries(
       Object.values(agents).flatMap(({ settings }) =>
@@ -82,13 +82,13 @@ export const machineConfigSchemaOf = (agents: Agents) =>
       ),
     ) as Readonly<Record<never, z.ZodType>>,
   );
-export const machineConfigSchema = machineConfigSchemaOf(AGENTS);
+export const machineConfigSchema = buildMachineConfigSchema(AGENTS);
 export type MachineConfig = z.output<typeof machineConfigSchema>;
 export type MachineConfigInput = z.input<typeof machineConfigSchema>;
 
 /** Parses the contents of `machine.json`, which a newer release might have written. */
 export const parseMachineConfig = (text: string): MachineConfig =>
-  readStored(machineConfigSchema, text, MACHINE_CONFIG_PATH);
+  parseStoredJsonText(machineConfigSchema, text, MACHINE_CONFIG_PATH);
 
 /** Whether the configuration has an agent's settings, that is, whether the zone file enables the feature. */
 export const hasAgentSettings = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'>): boolean =>
@@ -103,7 +103,7 @@ export const readAgentSettings = <S extends z.ZodType>(
   config: MachineConfig,
   { key, schema }: AgentSettings<S>,
 ) =>
-  parseStored(
+  parseStoredDocument(
     schema,
     (config as Readonly<Record<string, unknown>>)[key],
     `"${key}" of ${MACHINE_CONFIG_PATH}`,
@@ -119,7 +119,7 @@ export const etcdMemberName = (slot: number): string => `director-${slot}`;
  * A machine's keys in the zone store. Its IAM policy allows only the prefix `${aws:userid}`, which is
  * `<role id>:<instance id>` for instance credentials.
  */
-export function machineKeys(userId: string, storePrefix = '') {
+export function zoneStoreKeysOfMachine(userId: string, storePrefix = '') {
   const prefix = `${storePrefix}machines/${userId}/`;
   return {
     prefix,
@@ -135,14 +135,14 @@ export function machineKeys(userId: string, storePrefix = '') {
   } as const;
 }
 
-export const sealedForMachineSchema = z.strictObject({
+export const encryptedForMachineSchema = z.strictObject({
   /** AES key, wrapped by RSA-OAEP with SHA-256 for a key of the machine. */
   wrappedKey: z.base64(),
   nonce: z.base64(),
   authTag: z.base64(),
   ciphertext: z.base64(),
 });
-export type SealedForMachine = z.infer<typeof sealedForMachineSchema>;
+export type PayloadEncryptedForMachine = z.infer<typeof encryptedForMachineSchema>;
 
 /**
  * The signer's response to a machine: its certificates by profile, and the CA certificates. It has no unencrypted keys.
@@ -167,7 +167,7 @@ export const machineCertificatesSchema = z.strictObject({
    */
   ssh: z.strictObject({ certificate: z.string(), people: z.string() }).optional(),
   /** For directors: the private key that signs service account tokens. */
-  serviceAccountKey: sealedForMachineSchema.optional(),
+  serviceAccountKey: encryptedForMachineSchema.optional(),
 });
 export type MachineCertificates = z.infer<typeof machineCertificatesSchema>;
 
@@ -196,7 +196,7 @@ export const machineSoftwareSchema = z.object({
 export type MachineSoftware = z.infer<typeof machineSoftwareSchema>;
 
 /** A joining machine's progress, in `phase.json`. The machine writes it itself, so it is used only for diagnostics. */
-export const phaseReportSchema = z.object({
+export const joinPhaseReportSchema = z.object({
   phase: z.enum(JOIN_PHASES),
   since: z.iso.datetime(),
   bootId: z.string(),
@@ -207,4 +207,4 @@ export const phaseReportSchema = z.object({
   /** The release and agents that the machine runs. Machines of 0.1.0 and 0.2.0 do not report this field. */
   software: machineSoftwareSchema.optional(),
 });
-export type PhaseReport = z.infer<typeof phaseReportSchema>;
+export type JoinPhaseReport = z.infer<typeof joinPhaseReportSchema>;

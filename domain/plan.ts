@@ -38,7 +38,7 @@ export type PlannedStep = {
     readonly role?: string;
     /** Tags in addition to the ownership tags. */
     readonly tags?: Readonly<Record<string, string>>;
-    /** Progress text, e.g. "creating VPC 172.16.0.0/23". Most plans hash it, so reword it in `displayText` instead. */
+    /** Progress text, e.g. "creating VPC 172.16.0.0/23". Most plans hash it, so reword it in `rewordForDisplay` instead. */
     readonly summary: string;
     /** True for a resource shared between zones, such as a delegation set. It is reused if it exists, and never destroyed. */
     readonly shared?: boolean;
@@ -61,16 +61,16 @@ const isOutput = (value: unknown): value is OutputReference =>
   typeof value === 'object' && value !== null && '$from' in value && 'field' in value;
 
 /** The outputs of other steps that a plan uses. */
-export function outputsUsed(value: unknown): OutputReference[] {
+export function findOutputReferences(value: unknown): OutputReference[] {
   if (isOutput(value)) return [value];
-  if (Array.isArray(value)) return value.flatMap(outputsUsed);
-  if (typeof value === 'object' && value !== null) return Object.values(value).flatMap(outputsUsed);
+  if (Array.isArray(value)) return value.flatMap(findOutputReferences);
+  if (typeof value === 'object' && value !== null) return Object.values(value).flatMap(findOutputReferences);
   return [];
 }
 
 /** Steps that must be done before this one. */
 export const dependenciesOf = (step: PlannedStep): string[] => [
-  ...new Set([...(step.after ?? []), ...outputsUsed(step.plan).map(({ $from }) => $from)]),
+  ...new Set([...(step.after ?? []), ...findOutputReferences(step.plan).map(({ $from }) => $from)]),
 ];
 
 /** The outputs of finished steps (each resource's id and attributes), keyed by step id. */
@@ -155,7 +155,7 @@ export function validateSteps(steps: readonly PlannedStep[], refs: StepOutputs =
   dependencyLayers(steps, new Set(refs.keys()));
   const kindOf = new Map(steps.map(({ step, kind }) => [step as string, kind]));
   for (const { step, plan } of steps) {
-    for (const { $from, field } of outputsUsed(plan)) {
+    for (const { $from, field } of findOutputReferences(plan)) {
       const kind = kindOf.get($from);
       const has =
         kind === undefined ? refs.get($from)?.[field] !== undefined : field in resources[kind].ref.shape;

@@ -2,22 +2,22 @@
  * Maps each operation's input to its plan. The client that shows a plan and the activity that computes the plan to run
  * call the same functions with the same documents.
  */
-import { bakePrefix, recipeKey } from './image/archive.ts';
+import { bakePrefix, recipeArchiveKey } from './image/archive.ts';
 import type { Backup } from './etcd/catalogue.ts';
 import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
-import { applyOutlineOf, planApply } from './services/plan/apply.ts';
-import { buildChangeRequest, planChangeOrThrow } from './services/plan/change.ts';
-import { planWithPrintedOptions } from './services/spec/deprecated.ts';
+import { summarizeApplyPlan, planApply } from './services/plan/apply.ts';
+import { buildChangeRequest, planServiceChangeOrThrow } from './services/plan/change.ts';
+import { computePlanMatchingApproval } from './services/spec/deprecated.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { planJoin } from './zone/operations/join.ts';
-import { machineSelector } from './zone/layout/machine-names.ts';
+import { selectorForMachineResources } from './zone/layout/machine-names.ts';
 import { planLabels } from './zone/operations/label.ts';
 import type { RenderUserData } from './zone/steps/machine-steps.ts';
-import { zoneOverview, selectEntries, type ZoneManifest } from './zone/state/manifest.ts';
+import { zoneOverview, selectManifestEntries, type ZoneManifest } from './zone/state/manifest.ts';
 import { planMigration } from './zone/operations/migrate.ts';
 import { planZone } from './zone/operations/create.ts';
 import { type Route53RecordSet } from './zone/dns/environment-records.ts';
@@ -27,7 +27,7 @@ import { planMachineReplacement } from './zone/operations/replace.ts';
 import { planRestore } from './zone/operations/restore.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
-import { needsWorkerBatches, splitIntoWorkerBatches } from './zone/operations/waves.ts';
+import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -92,13 +92,13 @@ export const planners = {
         builder: userData.builder({ ...baked, archiveSha256 }),
         tester: userData.tester(baked),
       },
-      access: { read: [recipeKey(digest)], write: [`${bakePrefix(id)}*`] },
+      access: { read: [recipeArchiveKey(digest)], write: [`${bakePrefix(id)}*`] },
     });
   },
 
   CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlannerDependencies) => {
     const plan = planZone(spec, facts, userData.node);
-    return { ...plan, ...(needsWorkerBatches(spec) ? splitIntoWorkerBatches(plan) : {}) };
+    return { ...plan, ...(needsWorkerNodeBatches(spec) ? splitIntoWorkerNodeBatches(plan) : {}) };
   },
 
   PromoteZone: async ({ zone, ...request }: InputOf<'PromoteZone'>, { sources }: PlannerDependencies) => {
@@ -141,7 +141,7 @@ export const planners = {
     { sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    const parts = selectEntries(manifest, machineSelector(machine));
+    const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
     return planMachineRemoval(zoneOverview(manifest), parts, { machine, ...request });
   },
 
@@ -163,9 +163,9 @@ export const planners = {
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {
     const zoneState = await sources.ground(request.zone);
-    return planWithPrintedOptions(
+    return computePlanMatchingApproval(
       request,
-      (options) => planChangeOrThrow(buildChangeRequest(zoneState, { ...request, options }, running)),
+      (options) => planServiceChangeOrThrow(buildChangeRequest(zoneState, { ...request, options }, running)),
       ({ spec }) => [spec],
     );
   },
@@ -175,12 +175,12 @@ export const planners = {
     { sources }: PlannerDependencies,
   ) => {
     const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
-    const plan = planWithPrintedOptions(
+    const plan = computePlanMatchingApproval(
       request,
       (options) => planApply({ ground: zoneState, services, ...request, options }),
       ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
     );
-    return { ...plan, outline: applyOutlineOf(plan) };
+    return { ...plan, outline: summarizeApplyPlan(plan) };
   },
 } as const;
 

@@ -1,4 +1,4 @@
-import { bakePrefix, recipeKey } from '../domain/image/archive.ts';
+import { bakePrefix, recipeArchiveKey } from '../domain/image/archive.ts';
 import { BAKE_PY } from './python/bake.ts';
 import { SESSION_PY } from './python/session.ts';
 import { STORE_PY } from './python/store.ts';
@@ -29,7 +29,7 @@ export function bakeUserData(parameters: BakeParameters): string {
       bucket,
       digest,
       archiveSha256,
-      recipeKey: recipeKey(digest),
+      recipeKey: recipeArchiveKey(digest),
       prefix: bakePrefix(bakeId),
       attempt,
     }),

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isAnySandboxIndexReserved, releaseSandboxIndex, reservedSandboxIndex } from './addresses.ts';
 import { SandboxError } from './errors.ts';
 import { restoreKernelLimits } from './kernel-limits.ts';
-import { findLeftovers } from './leftovers.ts';
+import { findLeftoverSandboxResources } from './leftovers.ts';
 import { loopDevicesInFolder } from './machines/loop-devices.ts';
 import { destroySandboxResources } from './machines/cleanup.ts';
 import { machinesFolder } from './machines/disk.ts';
@@ -19,7 +19,7 @@ const LOCK = '.lock';
 /** Entries of the state folder that are kept: the layers of baked images, and the lock held during teardown. */
 const KEPT: readonly string[] = ['images', LOCK];
 
-export interface DownOptions {
+export interface StopSandboxOptions {
   readonly home?: string;
   readonly signal?: AbortSignal;
 }
@@ -30,19 +30,22 @@ export interface DownOptions {
  * @returns whether there was anything to remove
  * @throws {SandboxError} `left-behind`, listing what could not be removed
  */
-export async function stopSandbox({ home = sandboxHome(), signal }: DownOptions = {}): Promise<boolean> {
+export async function stopSandbox({
+  home = sandboxHome(),
+  signal,
+}: StopSandboxOptions = {}): Promise<boolean> {
   if (!existsSync(home)) return false;
-  const taken = await withLock(join(home, LOCK), () => stopSandboxLocked(home), { signal });
+  const taken = await withLock(join(home, LOCK), () => stopSandboxWhileHoldingLock(home), { signal });
   if (readdirSync(home).length === 0) rmdirSync(home);
   return taken;
 }
 
 /** Like `stopSandbox`, for a caller that already holds the lock on the state folder. */
-export async function stopSandboxLocked(home: string): Promise<boolean> {
+export async function stopSandboxWhileHoldingLock(home: string): Promise<boolean> {
   const state = readSandboxState(home);
   const index = state?.addresses.index ?? reservedSandboxIndex(home);
   const traces = { home, index, instances: instancesOf(home) };
-  const found = state !== undefined || (await findLeftovers(traces)).length > 0;
+  const found = state !== undefined || (await findLeftoverSandboxResources(traces)).length > 0;
   // Reverse start order: Temporal workers stop before their dependencies, and the proxy before its emulator.
   for (const running of state?.processes.toReversed() ?? []) await terminateProcesses([running], GRACE_MS);
   await removeResources(home, index);
@@ -52,7 +55,7 @@ export async function stopSandboxLocked(home: string): Promise<boolean> {
     await terminateProcesses(strays, GRACE_MS);
     await removeResources(home, index);
   }
-  const left = await findLeftovers(traces);
+  const left = await findLeftoverSandboxResources(traces);
   if (left.length > 0) {
     throw new SandboxError(
       'left-behind',

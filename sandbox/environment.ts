@@ -2,7 +2,7 @@
 import { CreateHostedZoneCommand, Route53Client } from '@aws-sdk/client-route-53';
 import { CreateBucketCommand, PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import type { SandboxState } from './state.ts';
-import { createWorkerRoles, sandboxPolicyArnParams } from './worker-roles.ts';
+import { createIamRolesForTemporalWorkers, iamArnParamsForSandbox } from './worker-roles.ts';
 
 const VERSIONING = { Status: 'Enabled' } as const;
 
@@ -22,7 +22,7 @@ export async function createSandboxEnvironment(state: SandboxState): Promise<voi
         CallerReference: `environment-${state.id}`,
       }),
     );
-    await createWorkerRoles(connection, sandboxPolicyArnParams(state));
+    await createIamRolesForTemporalWorkers(connection, iamArnParamsForSandbox(state));
   } finally {
     s3.destroy();
     route53.destroy();

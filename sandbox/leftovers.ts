@@ -4,7 +4,7 @@ import { instancesWithCgroups } from './machines/cgroups.ts';
 import { machinesFolder } from './machines/disk.ts';
 import { loopDevicesInFolder } from './machines/loop-devices.ts';
 import { mountPoints } from './machines/mount-points.ts';
-import { nspawnProcessesBelow, processesWithOverlayIn } from './machines/processes.ts';
+import { findNspawnProcessesInFolder, findProcessesByOverlayFolder } from './machines/processes.ts';
 import { listNetworkNamespaces } from './network/destroy.ts';
 import { hostLinkName } from './network/names.ts';
 import { findSandboxProcesses } from './processes.ts';
@@ -18,7 +18,11 @@ export interface SandboxIdentifiers {
 }
 
 /** Returns one description per leftover resource. */
-export async function findLeftovers({ home, index, instances }: SandboxIdentifiers): Promise<string[]> {
+export async function findLeftoverSandboxResources({
+  home,
+  index,
+  instances,
+}: SandboxIdentifiers): Promise<string[]> {
   const cgroups = instancesWithCgroups().filter((id) => instances.includes(id));
   return [
     ...processesOf(home).map((pid) => `process ${pid}`),
@@ -33,7 +37,13 @@ export async function findLeftovers({ home, index, instances }: SandboxIdentifie
 function processesOf(home: string): number[] {
   const machines = machinesFolder(home);
   const marked = findSandboxProcesses(home).map(({ pid }) => pid);
-  return [...new Set([...marked, ...nspawnProcessesBelow(machines), ...processesWithOverlayIn(machines)])];
+  return [
+    ...new Set([
+      ...marked,
+      ...findNspawnProcessesInFolder(machines),
+      ...findProcessesByOverlayFolder(machines),
+    ]),
+  ];
 }
 
 async function networkLeftovers(index: number): Promise<string[]> {

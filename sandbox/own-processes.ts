@@ -53,4 +53,4 @@ export const zoneProxyService: SandboxService = {
 };
 
 /** The Temporal worker processes. They start after the environment's bucket, hosted zone and roles exist. */
-export const WORKER_PROCESSES: readonly SandboxService[] = existsSync(WORKERS) ? [workers] : [];
+export const TEMPORAL_WORKER_PROCESSES: readonly SandboxService[] = existsSync(WORKERS) ? [workers] : [];

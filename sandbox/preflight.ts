@@ -15,7 +15,7 @@ export interface LocalSystemInfo {
   readonly freeBytes: number;
 }
 
-export async function readHostFacts(home: string): Promise<LocalSystemInfo> {
+export async function readLocalSystemInfo(home: string): Promise<LocalSystemInfo> {
   let folder = home;
   while (!existsSync(folder)) folder = dirname(folder);
   const { bavail, bsize } = await statfs(folder);

@@ -18,7 +18,7 @@ import {
   sandboxStatePath,
   writePrivateJson,
 } from './state.ts';
-import { sandboxPolicyArnParams, workerRoleArns } from './worker-roles.ts';
+import { iamArnParamsForSandbox, workerRoleArns } from './worker-roles.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from './zone-proxy-certificate.ts';
 import { createS3StoreFolders } from '../toolchain/versitygw.ts';
 
@@ -98,8 +98,8 @@ export function buildSandboxContext(home: string, state: SandboxState): ContextF
       region,
       endpoint,
       credentials: { accessKeyId, secretAccessKey },
-      permissionsBoundary: permissionsBoundaryArn(sandboxPolicyArnParams(state)),
-      roles: workerRoleArns(sandboxPolicyArnParams(state)),
+      permissionsBoundary: permissionsBoundaryArn(iamArnParamsForSandbox(state)),
+      roles: workerRoleArns(iamArnParamsForSandbox(state)),
     },
     store: { bucket: state.bucket },
     environment: { name: namespace, domain: state.environmentDomain },

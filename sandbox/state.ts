@@ -1,11 +1,11 @@
 /** The files in which a running sandbox records its state, inside its state folder (`home`). */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ContextFile, sandboxHomeIn } from '../domain/context.ts';
+import { type ContextFile, sandboxHomeFromEnv } from '../domain/context.ts';
 import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
 import type { SandboxAddresses } from './network/model.ts';
 
-export const sandboxHome = (): string => sandboxHomeIn(process.env);
+export const sandboxHome = (): string => sandboxHomeFromEnv(process.env);
 
 /** Contents of `<home>/sandbox.json`, written before the first process starts and removed by `down`. */
 export interface SandboxState {

@@ -1,14 +1,14 @@
 /** Starts the sandbox: chooses addresses, starts its processes and creates the environment's AWS resources. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { stopSandboxLocked } from './down.ts';
+import { stopSandboxWhileHoldingLock } from './down.ts';
 import { createSandboxEnvironment } from './environment.ts';
 import { SandboxError } from './errors.ts';
 import { launchService, waitForServiceReady } from './launch.ts';
-import { assertHostRequirements, readHostFacts } from './preflight.ts';
+import { assertHostRequirements, readLocalSystemInfo } from './preflight.ts';
 import { prepareSandbox, type SandboxOptions } from './prepare.ts';
 import { isAlive } from './processes.ts';
-import { WORKER_PROCESSES, zoneProxyService } from './own-processes.ts';
+import { TEMPORAL_WORKER_PROCESSES, zoneProxyService } from './own-processes.ts';
 import { SANDBOX_SERVERS, type SandboxService, type ServiceContext } from './services.ts';
 import {
   readSandboxState,
@@ -33,7 +33,7 @@ export interface SandboxProgress {
   readonly elapsedMs: number;
 }
 
-export interface UpOptions extends SandboxOptions {
+export interface StartSandboxOptions extends SandboxOptions {
   readonly home?: string;
   readonly onProgress?: (progress: SandboxProgress) => void;
   readonly signal?: AbortSignal;
@@ -57,16 +57,16 @@ const DEPENDENCIES: Readonly<Record<string, readonly string[]>> = {
  * taken down again. If the sandbox is already up, only its dead services are restarted.
  * @throws {SandboxError}
  */
-export async function bringSandboxUp(options: UpOptions = {}): Promise<SandboxState> {
+export async function bringSandboxUp(options: StartSandboxOptions = {}): Promise<SandboxState> {
   const home = options.home ?? sandboxHome();
-  assertHostRequirements(await readHostFacts(home), home);
+  assertHostRequirements(await readLocalSystemInfo(home), home);
   mkdirSync(home, { recursive: true, mode: 0o700 });
   return withLock(join(home, '.lock'), () => bringUp(home, options), { signal: options.signal });
 }
 
-async function bringUp(home: string, options: UpOptions): Promise<SandboxState> {
+async function bringUp(home: string, options: StartSandboxOptions): Promise<SandboxState> {
   const servers = options.servers ?? [...SANDBOX_SERVERS, zoneProxyService];
-  const workers = options.workers ?? WORKER_PROCESSES;
+  const workers = options.workers ?? TEMPORAL_WORKER_PROCESSES;
   const run = new Startup(home, options, [...servers, ...workers]);
   const dead = restartableServices(home, [...servers, ...workers]);
   const wanted = dead ?? [...servers, ...workers];
@@ -76,7 +76,7 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
     return stateOf(home);
   }
   // Clean up first, in case an earlier sandbox was killed and its state file is gone.
-  await stopSandboxLocked(home);
+  await stopSandboxWhileHoldingLock(home);
   try {
     await prepareSandbox(home, options);
     await run.startTogether(servers, tools);
@@ -84,7 +84,7 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
     for (const service of workers) await run.start(service, tools);
     return stateOf(home);
   } catch (error) {
-    await stopSandboxLocked(home);
+    await stopSandboxWhileHoldingLock(home);
     throw error;
   }
 }
@@ -112,7 +112,7 @@ function restartableServices(
 
 function obtainTools(
   services: readonly SandboxService[],
-  { signal, onToolProgress }: UpOptions,
+  { signal, onToolProgress }: StartSandboxOptions,
   report: (message: string) => void,
 ): Promise<Partial<Record<ToolName, string>>> {
   const names = [...new Set(services.flatMap((service) => service.tools))];
@@ -135,11 +135,11 @@ function stateOf(home: string): SandboxState {
 /** One startup. Reports progress and records each started process in the state file. */
 class Startup {
   readonly #home: string;
-  readonly #options: UpOptions;
+  readonly #options: StartSandboxOptions;
   /** The state file lists processes in this order, and `down` stops them in reverse. */
   readonly #order: readonly string[];
 
-  constructor(home: string, options: UpOptions, services: readonly SandboxService[]) {
+  constructor(home: string, options: StartSandboxOptions, services: readonly SandboxService[]) {
     this.#order = services.map(({ name }) => name);
     this.#home = home;
     this.#options = options;

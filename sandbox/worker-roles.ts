@@ -8,11 +8,15 @@ import {
 } from '@aws-sdk/client-iam';
 import { ec2Principal } from '../domain/aws/partitions.ts';
 import { IAM_POLICY_NAMES, WORKER_ROLES, type WorkerRole } from '../domain/aws/worker-roles.ts';
-import { managedPolicies, type IamPolicyArnParams } from '../domain/iam/worker-policies.ts';
+import { managedPolicies, type PolicyAccountContext } from '../domain/iam/worker-policies.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
 
-export const sandboxPolicyArnParams = ({ region, accountId, bucket }: SandboxState): IamPolicyArnParams => ({
+export const iamArnParamsForSandbox = ({
+  region,
+  accountId,
+  bucket,
+}: SandboxState): PolicyAccountContext => ({
   region,
   accountId,
   bucket,
@@ -21,15 +25,15 @@ export const sandboxPolicyArnParams = ({ region, accountId, bucket }: SandboxSta
 const roleName = (role: WorkerRole): string => `zonewright-worker-${role}`;
 
 /** The role ARN that each Temporal worker assumes. */
-export const workerRoleArns = ({ accountId }: IamPolicyArnParams): Record<WorkerRole, string> =>
+export const workerRoleArns = ({ accountId }: PolicyAccountContext): Record<WorkerRole, string> =>
   Object.fromEntries(
     WORKER_ROLES.map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
   ) as Record<WorkerRole, string>;
 
 /** @param trusted ARNs that may assume the roles in addition to EC2, like `aws setup --trust` */
-export async function createWorkerRoles(
+export async function createIamRolesForTemporalWorkers(
   connection: IAMClientConfig,
-  place: IamPolicyArnParams,
+  place: PolicyAccountContext,
   trusted: readonly string[] = [adminArn(place.accountId)],
 ): Promise<void> {
   const iam = new IAMClient(connection);

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { childSchemas } from '../domain/input/known-keys.ts';
 import {
-  acceptsFalseAsOmitted,
+  treatsFalseAsOmitted,
   emptySectionValue,
   isZoneNumberSchema,
   QUOTED_NUMBER,
@@ -65,5 +65,5 @@ function scalarForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema[] 
 
 const sectionForms = (schema: z.core.$ZodType, key: string): JsonSchema[] => [
   ...(emptySectionValue([schema]) === null ? [] : [{ type: 'null' } as const]),
-  ...(acceptsFalseAsOmitted([schema], key) ? [{ const: false }] : []),
+  ...(treatsFalseAsOmitted([schema], key) ? [{ const: false }] : []),
 ];

@@ -1,11 +1,11 @@
 /** Assertions about failed requests. A test may excuse failures only within a stated window and up to a stated number. */
 import assert from 'node:assert/strict';
-import type { LoadFailure } from '../sandbox/load/load.ts';
+import type { LoadTestFailure } from '../sandbox/load/load.ts';
 
 export interface Requests {
   readonly sent: number;
   readonly failed: number;
-  readonly failures: readonly LoadFailure[];
+  readonly failures: readonly LoadTestFailure[];
 }
 
 /** A window in which requests may fail, in milliseconds from the start of the load. */
@@ -28,7 +28,7 @@ export interface ExpectedRequests {
 export function assertRequests({ sent, failed, failures }: Requests, expected: ExpectedRequests): void {
   const { minSent, outage } = expected;
   assert.ok(sent >= minSent, `only ${sent} requests were sent, expected at least ${minSent}`);
-  const isExcused = ({ sentMs, atMs }: LoadFailure): boolean =>
+  const isExcused = ({ sentMs, atMs }: LoadTestFailure): boolean =>
     outage !== undefined && atMs >= outage.fromMs && sentMs <= outage.untilMs;
   const unexcused = failures.filter((failure) => !isExcused(failure));
   const where =

@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { goPackage, goModuleCacheFolder } from './go-module.ts';
 import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
 import { installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
-import { saveImages } from './save-images.ts';
+import { writeContainerImagesTar } from './save-images.ts';
 import type { ToolPackage, Tool } from './tool.ts';
 
 const NAME = 'add-ons';
@@ -74,7 +74,7 @@ const imagesAndCharts: ToolPackage = {
     // Build one at a time, because Go would name two of the binaries "cmd".
     for (const [name, path] of Object.entries(PROGRAMS))
       await built({ [name]: path }).make(join(root, 'bin'), context, finalFolder);
-    await saveImages(folder, root, IMAGES, context);
+    await writeContainerImagesTar(folder, root, IMAGES, context);
     for (const chart of CHARTS)
       cpSync(join(goModuleCacheFolder(), chart), join(folder, 'charts', basename(chart)), {
         recursive: true,

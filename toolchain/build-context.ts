@@ -8,7 +8,7 @@ const REPEAT_MS = 5_000;
 const reportToStderr = createProgressEstimator((line) => void process.stderr.write(`tools: ${line}\n`));
 
 /** Creates the context in which a tool is downloaded or built. Call `close` to stop its progress reports. */
-export function openBuildContext(
+export function createToolBuildContext(
   { name, source }: Tool,
   options: ObtainOptions,
   need: BuildContext['obtainDependency'],

@@ -6,7 +6,7 @@ import { identityOf, isAlive } from './process-identity.ts';
 import { cacheRoot } from './cache-folder.ts';
 import { withLock } from './lock.ts';
 
-export function packageFolder(name: string, version: string, key: readonly string[]): string {
+export function cacheFolderOfPackage(name: string, version: string, key: readonly string[]): string {
   const hash = createHash('sha256');
   for (const part of key) hash.update(`${part.length}:${part}`);
   return join(cacheRoot(), 'tools', name, `${version}-${hash.digest('hex').slice(0, 12)}`);

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { goPackage } from './go-module.ts';
 import { DEBIAN_SUITE } from './mmdebstrap.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { ToolPackage, Tool } from './tool.ts';
 
 /** Debian's containerd version. Debian only patches it for the life of a release. */
@@ -39,7 +39,7 @@ const SHA256: Readonly<Record<string, string>> = {
   arm64: 'a985fbb7e18fc0362d31a055338f5d7b0e087a3e27f14c70d1c5965399a29f95',
 };
 
-const release = releasePackage('official-containerd', OFFICIAL, ({ arch }) => {
+const release = definePrebuiltPackage('official-containerd', OFFICIAL, ({ arch }) => {
   const file = `containerd-${OFFICIAL}-linux-${arch}.tar.gz`;
   const url = `https://github.com/containerd/containerd/releases/download/v${OFFICIAL}/${file}`;
   const members = Object.fromEntries(BINARIES.map((name) => [`bin/${name}`, name]));

@@ -1,6 +1,6 @@
 import { goPackage, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
 const VERSION = '1.15.0';
@@ -9,7 +9,7 @@ const SHA256: Readonly<Record<string, string>> = {
   'linux-arm64': '73a5bf107c9791d57741ccd59ad138ab00bcd5bb3f62e2e28c999f5c047334a4',
 };
 
-const release = releasePackage('coredns', VERSION, (platform) => {
+const release = definePrebuiltPackage('coredns', VERSION, (platform) => {
   const file = `coredns_${VERSION}_${platform.os}_${platform.arch}.tgz`;
   const url = `https://github.com/coredns/coredns/releases/download/v${VERSION}/${file}`;
   const sha256 = SHA256[platformName(platform)] ?? { url: `${url}.sha256` };

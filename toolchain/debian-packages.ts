@@ -16,7 +16,7 @@ const FOR_TESTS = ['curl', 'openssl', 'python3', 'systemd'];
 
 /** Packages that the host needs to create machines and networks. */
 export const debianPackages = packages('debian-packages', PACKAGES, '/usr/bin/systemd-nspawn');
-export const testPackages = packages('test-packages', FOR_TESTS, '/usr/bin/curl');
+export const debianPackagesForTests = packages('test-packages', FOR_TESTS, '/usr/bin/curl');
 /** QEMU, with which tests boot machines that have their own kernel. */
 export const qemu = packages('qemu', ['fdisk', 'qemu-system-x86'], '/usr/bin/qemu-system-x86_64');
 

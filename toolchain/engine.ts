@@ -1,11 +1,11 @@
 /** Obtains one tool from its environment variable, PATH or the cache, or else from the first package that builds. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { openBuildContext } from './build-context.ts';
+import { createToolBuildContext } from './build-context.ts';
 import { CacheError, writableCacheFolder } from './cache-folder.ts';
-import { ensureCacheFolder, packageFolder } from './cache.ts';
+import { ensureCacheFolder, cacheFolderOfPackage } from './cache.ts';
 import { installPackages, missingPackages } from './debian.ts';
-import { executablesOnPath, probePath } from './on-path.ts';
+import { executablesOnPath, findAcceptedProgramOnPath } from './on-path.ts';
 import { isThisPlatform, type Platform, platformName, thisPlatform } from './platform.ts';
 import {
   type BuildContext,
@@ -28,7 +28,7 @@ export interface ToolLocation {
 type Lookup = (name: string) => Tool | undefined;
 
 /** The variable that overrides a tool's path: `ZONEWRIGHT_ETCD`, or `ZONEWRIGHT_ETCD_LINUX_ARM64` for another platform. */
-export function toolPathVariable(tool: string, platform: Platform = thisPlatform()): string {
+export function envVariableForToolPath(tool: string, platform: Platform = thisPlatform()): string {
   const name = isThisPlatform(platform) ? tool : `${tool}-${platformName(platform)}`;
   return `ZONEWRIGHT_${name.toUpperCase().replaceAll('-', '_')}`;
 }
@@ -64,7 +64,8 @@ async function locate(tool: Tool, context: BuildContext, pinned = false): Promis
   const named = fromEnvironment(tool, context.platform);
   if (named) return { origin: 'environment', path: named };
   const runsHere = isThisPlatform(context.platform);
-  const onPath = tool.onPath && runsHere && !pinned ? await probePath(tool.onPath) : undefined;
+  const onPath =
+    tool.onPath && runsHere && !pinned ? await findAcceptedProgramOnPath(tool.onPath) : undefined;
   if (onPath) return { origin: 'path', ...onPath };
   const { source } = tool;
   if (source.kind === 'apt') {
@@ -80,7 +81,7 @@ async function locate(tool: Tool, context: BuildContext, pinned = false): Promis
 }
 
 function fromEnvironment(tool: Tool, platform: Platform): string | undefined {
-  const variable = toolPathVariable(tool.name, platform);
+  const variable = envVariableForToolPath(tool.name, platform);
   const path = process.env[variable];
   if (!path) return undefined;
   if (existsSync(path)) return path;
@@ -159,7 +160,7 @@ async function makePackage(candidate: ToolPackage, context: BuildContext): Promi
 }
 
 const folderOf = async (candidate: ToolPackage, context: BuildContext): Promise<string> =>
-  packageFolder(candidate.name, candidate.version, [
+  cacheFolderOfPackage(candidate.name, candidate.version, [
     platformName(context.platform),
     candidate.from,
     ...(await candidate.cacheKey(context)),
@@ -175,7 +176,7 @@ function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
   const isOnConda = source.kind === 'packages' && source.packages.some(({ from }) => from === 'conda-forge');
   if (isOnConda && executablesOnPath('micromamba').length === 0) ways.push('install micromamba');
   if (onPath && runsHere && !pinned) ways.push(`put ${onPath.command} ${tool.version} on PATH`);
-  ways.push(`set ${toolPathVariable(tool.name, platform)} to the path of your own copy`);
+  ways.push(`set ${envVariableForToolPath(tool.name, platform)} to the path of your own copy`);
   return ways.join(', or ');
 }
 
@@ -184,8 +185,8 @@ const contextFor = (
   tool: Tool,
   lookup: Lookup,
   options: ObtainOptions,
-): ReturnType<typeof openBuildContext> =>
-  openBuildContext(tool, options, async (name) => {
+): ReturnType<typeof createToolBuildContext> =>
+  createToolBuildContext(tool, options, async (name) => {
     const needed = lookup(name);
     if (!needed) throw new Error(`it needs the unknown tool "${name}"`);
     return obtainTool(needed, lookup, { ...options, platform: thisPlatform(), pinned: false });

@@ -1,7 +1,7 @@
 /** etcd and its two clients. conda-forge and Debian only have 3.4, which is too old for Kubernetes. */
 import { goPackage, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
 const VERSION = '3.7.3';
@@ -12,7 +12,7 @@ const SHA256: Readonly<Record<string, string>> = {
 };
 const NAMES = ['etcd', 'etcdctl', 'etcdutl'];
 
-const release = releasePackage('etcd', VERSION, (platform) => {
+const release = definePrebuiltPackage('etcd', VERSION, (platform) => {
   const folder = `etcd-v${VERSION}-${platformName(platform)}`;
   return [
     {

@@ -6,7 +6,7 @@ import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync 
 import { join } from 'node:path';
 import { wrapperScript, copyProgramWithLibraries } from './debian-program.ts';
 import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
-import { saveImages } from './save-images.ts';
+import { writeContainerImagesTar } from './save-images.ts';
 import type { BuildContext, ToolPackage, Tool } from './tool.ts';
 
 const PACKAGES = ['busybox-static', 'caddy', 'docker-registry', 'redis-server'];
@@ -53,7 +53,8 @@ const archive: ToolPackage = {
   seconds: 25,
   from: 'Debian',
   cacheKey: async () => [...PACKAGES, ...PROGRAMS, ...APPLETS, REGISTRY, JSON.stringify(IMAGES)],
-  make: async (folder, context) => saveImages(folder, await makeRoot(folder, context), IMAGES, context),
+  make: async (folder, context) =>
+    writeContainerImagesTar(folder, await makeRoot(folder, context), IMAGES, context),
 };
 
 export const exampleImages: Tool = {

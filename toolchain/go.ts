@@ -2,13 +2,13 @@ import { condaPackage } from './conda.ts';
 import { versionAtLeast } from './on-path.ts';
 import { platformName } from './platform.ts';
 import { findPython, installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { ToolPackage, Tool } from './tool.ts';
 
 const VERSION = '1.26.6';
 const FILE = 'go/bin/go';
 
-const release = releasePackage('go', VERSION, (platform) => {
+const release = definePrebuiltPackage('go', VERSION, (platform) => {
   const url = `https://dl.google.com/go/go${VERSION}.${platformName(platform)}.tar.gz`;
   return [{ url, sha256: { url: `${url}.sha256` }, to: { members: { go: 'go' } } }];
 });

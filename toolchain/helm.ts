@@ -1,7 +1,7 @@
 import { condaPackage } from './conda.ts';
 import { goPackage } from './go-module.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
 const VERSION = '4.2.4';
@@ -10,7 +10,7 @@ const SHA256: Readonly<Record<string, string>> = {
   'linux-amd64': 'c306b46f719b0a4da32d0f78ee21bf90ce8d602f15b22ab753f0674d1670a7f3',
 };
 
-const release = releasePackage('helm', VERSION, (platform) => {
+const release = definePrebuiltPackage('helm', VERSION, (platform) => {
   const name = platformName(platform);
   const url = `https://get.helm.sh/helm-v${VERSION}-${name}.tar.gz`;
   return [

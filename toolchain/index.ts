@@ -6,7 +6,7 @@ import { chromium } from './chromium.ts';
 import { composeSpec } from './compose.ts';
 import { containerd, officialContainerd } from './containerd.ts';
 import { coredns } from './coredns.ts';
-import { debianPackages, qemu, testPackages } from './debian-packages.ts';
+import { debianPackages, qemu, debianPackagesForTests } from './debian-packages.ts';
 import { type ToolLocation, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
 import { exampleImages } from './example-images.ts';
@@ -62,7 +62,7 @@ export const TOOLS = {
   unbound,
   node,
   'debian-packages': debianPackages,
-  'test-packages': testPackages,
+  'test-packages': debianPackagesForTests,
   'base-root': baseRootFilesystem,
   'kernel-root': rootFilesystemWithKernel,
   qemu,

@@ -11,7 +11,7 @@ import {
   SANDBOX_GO_MODULE,
 } from './go-module.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { BuildContext, ToolPackage, Tool } from './tool.ts';
 
 /** The version that the sandbox and the tests run: the newest that conda-forge has prebuilt. */
@@ -52,7 +52,7 @@ const BUILD_SECONDS = 520;
 
 /** The official Kubernetes release binaries. Only kubectl is released for platforms other than Linux. */
 const release = (version: string): ToolPackage =>
-  releasePackage('kubernetes', version, (platform) =>
+  definePrebuiltPackage('kubernetes', version, (platform) =>
     NAMES.filter((name) => platform.os === 'linux' || name === 'kubectl').map((name) => {
       const url = `https://dl.k8s.io/release/v${version}/bin/${platform.os}/${platform.arch}/${name}`;
       const pinned = version === PINNED ? SHA256[platformName(platform)]?.[name] : undefined;

@@ -1,6 +1,6 @@
 import { goPackage } from './go-module.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
 const VERSION = '7.15.6';
@@ -10,7 +10,7 @@ const SHA256: Readonly<Record<string, string>> = {
   'linux-arm64': '3593e50daa517eaa8f8d0966b95786a61a4cdf491694dc9091b8cd32daa85d56',
 };
 
-const release = releasePackage('oauth2-proxy', VERSION, (platform) => {
+const release = definePrebuiltPackage('oauth2-proxy', VERSION, (platform) => {
   const folder = `oauth2-proxy-v${VERSION}.${platformName(platform)}`;
   const url = `https://github.com/oauth2-proxy/oauth2-proxy/releases/download/v${VERSION}/${folder}.tar.gz`;
   const sha256 = SHA256[platformName(platform)] ?? { url: `${url}-sha256sum.txt` };

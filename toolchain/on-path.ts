@@ -13,7 +13,9 @@ export const executablesOnPath = (command: string): string[] =>
     .filter(isExecutable);
 
 /** The first program on PATH whose version the probe accepts. */
-export async function probePath(probe: PathProbe): Promise<{ path: string; version: string } | undefined> {
+export async function findAcceptedProgramOnPath(
+  probe: PathProbe,
+): Promise<{ path: string; version: string } | undefined> {
   for (const path of executablesOnPath(probe.command)) {
     const version = await runCommand(path, probe.args).then(
       (output) => probe.pattern.exec(output)?.[1],

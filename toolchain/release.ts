@@ -19,15 +19,15 @@ export interface Download {
   readonly to: string | { readonly members: Readonly<Record<string, string>> };
 }
 
-export interface ReleasePackage extends ToolPackage {
+export interface PrebuiltPackage extends ToolPackage {
   readonly downloads: (platform: Platform) => readonly Download[];
 }
 
-export function releasePackage(
+export function definePrebuiltPackage(
   name: string,
   version: string,
-  downloads: ReleasePackage['downloads'],
-): ReleasePackage {
+  downloads: PrebuiltPackage['downloads'],
+): PrebuiltPackage {
   return {
     name,
     version,
@@ -58,12 +58,12 @@ async function fetchDownload(
   }
   const archive = join(folder, '.archive');
   await downloadFile(url, expected, archive, context);
-  await extractMembers(archive, to.members, folder, context);
+  await extractFilesFromTar(archive, to.members, folder, context);
   rmSync(archive);
 }
 
 /** Extracts files from a tar archive, using only options that macOS tar also supports. */
-export async function extractMembers(
+export async function extractFilesFromTar(
   archive: string,
   members: Readonly<Record<string, string>>,
   folder: string,

@@ -1,7 +1,7 @@
 /** Gets a Node that can run zonewright, for the launcher. This file and all that it imports must work on Node 20. */
 import { condaPackage } from './conda.ts';
 import { obtainTool } from './engine.ts';
-import { node, nodeFromNpm, nodeRelease } from './node.ts';
+import { node, nodeFromNpm, prebuiltNodeJsPackage } from './node.ts';
 import { versionAtLeast } from './on-path.ts';
 import type { Tool } from './tool.ts';
 
@@ -19,8 +19,8 @@ const runtime: Tool = {
   name: 'node',
   version: node.version,
   onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: versionAtLeast('24.2') },
-  source: { kind: 'packages', packages: [nodeRelease, conda, nodeFromNpm], file: FILE },
+  source: { kind: 'packages', packages: [prebuiltNodeJsPackage, conda, nodeFromNpm], file: FILE },
 };
 
 /** @returns path of the executable @throws {ToolUnavailableError} */
-export const obtainNode = (): Promise<string> => obtainTool(runtime, () => undefined);
+export const obtainNodeJsExecutable = (): Promise<string> => obtainTool(runtime, () => undefined);

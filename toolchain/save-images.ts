@@ -8,7 +8,7 @@ import type { BuildContext } from './tool.ts';
  *
  * @param images image name → container configuration
  */
-export async function saveImages(
+export async function writeContainerImagesTar(
   folder: string,
   root: string,
   images: Readonly<Record<string, object>>,

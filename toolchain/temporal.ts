@@ -2,7 +2,7 @@ import { condaPackage } from './conda.ts';
 import { goPackage } from './go-module.ts';
 import { versionAtLeast } from './on-path.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
 /** The Temporal CLI version. It includes server 1.31.0 and UI 2.49.1. */
@@ -12,7 +12,7 @@ const SHA256: Readonly<Record<string, string>> = {
   'linux-amd64': '8b5de72e622f4ae062d0d5d948ca398de6212d63b2f25766a1cb810a3dc2d0ed',
 };
 
-const release = releasePackage('temporal', VERSION, (platform) => [
+const release = definePrebuiltPackage('temporal', VERSION, (platform) => [
   {
     url: `${RELEASE}/temporal_cli_${VERSION}_${platform.os}_${platform.arch}.tar.gz`,
     sha256: SHA256[platformName(platform)] ?? { url: `${RELEASE}/checksums.txt` },

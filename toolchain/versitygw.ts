@@ -2,7 +2,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { goPackage, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
-import { releasePackage } from './release.ts';
+import { definePrebuiltPackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
 const VERSION = '1.8.0';
@@ -12,7 +12,7 @@ const SHA256: Readonly<Record<string, string>> = {
   'linux-arm64': 'b34051d33f5a9c457f790896acb7bd7d7e15ad8d92efb70616b924f37e401910',
 };
 
-const release = releasePackage('versitygw', VERSION, (platform) => {
+const release = definePrebuiltPackage('versitygw', VERSION, (platform) => {
   const system = platform.os === 'darwin' ? 'Darwin' : 'Linux';
   const folder = `versitygw_v${VERSION}_${system}_${platform.arch === 'amd64' ? 'x86_64' : platform.arch}`;
   return [

@@ -3,7 +3,7 @@
  * activities.
  */
 import type { ZonewrightContext } from '../connections/contexts.ts';
-import { noteDeprecated } from '../connections/deprecation.ts';
+import { printDeprecationWarning } from '../connections/deprecation.ts';
 import type { WorkerTaskQueueKind } from './host.ts';
 
 /**
@@ -17,13 +17,13 @@ export function withImpliedLockManagerQueue(
 ): readonly WorkerTaskQueueKind[] {
   if (!hosts.includes('aws') || hosts.includes('keeper')) return hosts;
   if (context.temporal.fromMachines !== undefined) {
-    noteDeprecated(
+    printDeprecationWarning(
       '"--host aws" also runs the "keeper" role because the context sets "temporal.fromMachines": add "keeper" to --host, or run a worker for it',
     );
     return [...hosts, 'keeper'];
   }
   if (hosts.includes('workflows') && hosts.includes('pki'))
-    noteDeprecated(
+    printDeprecationWarning(
       '"--host workflows,aws,pki" no longer covers every task queue: no operation can lock a zone unless a Temporal worker runs the "keeper" role',
     );
   return hosts;

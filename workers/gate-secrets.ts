@@ -7,10 +7,14 @@ import { generateKey, createSigningRequest } from '../agents/host/key-pairs.ts';
 import { decryptForMachine } from '../agents/host/open-sealed.ts';
 import type { MachineStore } from '../agents/host/store.ts';
 import { MINUTE } from '../domain/durations.ts';
-import { sealedForMachineSchema } from '../domain/machine-config.ts';
-import { GATE_SECRETS_REQUEST_ID } from '../domain/services/state/gate-secrets.ts';
-import { secretsRequestId, secretValuesSchema, type SecretValues } from '../domain/services/spec/secrets.ts';
-import { readStored } from '../domain/store/formats.ts';
+import { encryptedForMachineSchema } from '../domain/machine-config.ts';
+import { REQUEST_ID_FOR_METRIC_GATE_SECRETS } from '../domain/services/state/gate-secrets.ts';
+import {
+  requestIdForServiceSecrets,
+  secretValuesSchema,
+  type SecretValues,
+} from '../domain/services/spec/secrets.ts';
+import { parseStoredJsonText } from '../domain/store/formats.ts';
 
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
 
@@ -29,14 +33,14 @@ interface Request {
   answeredAt?: number;
 }
 
-export class GateSecrets {
+export class MetricGateSecrets {
   readonly #openStore: () => Promise<Store>;
   readonly #id: string;
   #store: Store | undefined;
   #request: Request | undefined;
 
   /** @param id which secrets to ask the signer for */
-  constructor(openStore: () => Promise<Store>, id: string = GATE_SECRETS_REQUEST_ID) {
+  constructor(openStore: () => Promise<Store>, id: string = REQUEST_ID_FOR_METRIC_GATE_SECRETS) {
     this.#id = id;
     this.#openStore = openStore;
   }
@@ -52,7 +56,7 @@ export class GateSecrets {
     if (found !== undefined) {
       request.answeredAt ??= now;
     } else if (now - request.askedAt >= ASK_AGAIN_MS) {
-      const purpose = secretsRequestId(this.#id);
+      const purpose = requestIdForServiceSecrets(this.#id);
       await store.put(store.keys.request(purpose), createSigningRequest(key, purpose));
       request.askedAt = now;
     }
@@ -63,9 +67,11 @@ export class GateSecrets {
 async function answerFor(store: Store, id: string, key: string): Promise<SecretValues> {
   const answer = await store.get(store.keys.secrets(id));
   if (answer === undefined) return [];
-  const sealed = readStored(sealedForMachineSchema, answer, `the sealed secrets "${id}"`);
+  const sealed = parseStoredJsonText(encryptedForMachineSchema, answer, `the sealed secrets "${id}"`);
   try {
-    return secretValuesSchema.parse(JSON.parse(decryptForMachine(sealed, secretsRequestId(id), key)));
+    return secretValuesSchema.parse(
+      JSON.parse(decryptForMachine(sealed, requestIdForServiceSecrets(id), key)),
+    );
   } catch {
     // The stored reply cannot be decrypted with this key, so it belongs to an earlier request.
     return [];

@@ -1,8 +1,11 @@
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
 import { createActivities, createPkiActivities, createTemporalActivities } from '../activities/index.ts';
-import { createAwsClients, type Clients } from '../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../activities/cloud/aws/clients.ts';
 import { FENCE_CHECK_TTL_MS, LONGEST_REQUEST_MS } from '../activities/cloud/fences.ts';
-import { requestMetrics, type RequestListener } from '../activities/cloud/aws/request-metrics.ts';
+import {
+  createAwsRequestMetricsListener,
+  type RequestListener,
+} from '../activities/cloud/aws/request-metrics.ts';
 import { accessMutations } from '../activities/pki/access-mutations.ts';
 import { lockRequestMutations } from '../activities/lock/lock-request-mutations.ts';
 import { lockManagerMutations } from '../activities/lock/lock-mutations.ts';
@@ -17,15 +20,15 @@ import {
 import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
-import { writeLog, stepLogInterceptor } from './log.ts';
+import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import type { WorkerTracing } from './spans.ts';
 import { createWorkerTracing } from './tracing.ts';
 import {
   pinnedDeploymentOptions,
-  registerVersion,
-  keepVersionRegistered,
+  registerTemporalWorkerVersion,
+  keepWorkerVersionRegistered,
   workflowBundleVersion,
 } from './version.ts';
 
@@ -72,11 +75,11 @@ const clientsOf = (
   context: ZonewrightContext,
   host: Exclude<WorkerTaskQueueKind, 'workflows'>,
   listeners: readonly RequestListener[] = [],
-): Clients =>
+): WorkerAwsClients =>
   createAwsClients({
     ...awsConnectionOf(context, host),
     requestTimeoutMs: workerSettings.requestTimeoutMs,
-    listeners: [requestMetrics(Runtime.instance().metricMeter), ...listeners],
+    listeners: [createAwsRequestMetricsListener(Runtime.instance().metricMeter), ...listeners],
   });
 
 async function activitiesOf(
@@ -122,7 +125,7 @@ async function optionsOf(
   return {
     ...options,
     activities: wrap ? wrap(activities) : activities,
-    interceptors: { activity: [stepLogInterceptor, ...tracing.activity] },
+    interceptors: { activity: [planStepLoggingInterceptor, ...tracing.activity] },
     // Each zone's ZoneWatch workflow can permanently occupy one activity slot with its long poll.
     maxConcurrentActivityTaskExecutions: 20 + MAX_ZONES,
   };
@@ -182,6 +185,6 @@ async function registerWorkerVersion(
   const client = await connectTemporal(context);
   ended.addEventListener('abort', () => void client.connection.close());
   const version = workflowBundleVersion(bundle);
-  await registerVersion(client, version, takesOver);
-  void keepVersionRegistered(client, version, takesOver, ended);
+  await registerTemporalWorkerVersion(client, version, takesOver);
+  void keepWorkerVersionRegistered(client, version, takesOver, ended);
 }

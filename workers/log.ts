@@ -74,7 +74,7 @@ const causeOf = (error: unknown): string =>
     : reasonOf(error);
 
 /** Adds the plan step to an activity's log entries. */
-export const stepLogInterceptor: ActivityInterceptorsFactory = () => {
+export const planStepLoggingInterceptor: ActivityInterceptorsFactory = () => {
   let step: string | undefined;
   return {
     inbound: {

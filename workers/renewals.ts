@@ -4,7 +4,7 @@
  * since a machine's identity does not change. That identity and the machine's services are verified for each request.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clients } from '../activities/cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../activities/cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../activities/cloud/store/manifests.ts';
 import { putObject, readObject } from '../activities/cloud/store/objects.ts';
 import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
@@ -21,13 +21,13 @@ import { deliverResourceSecrets } from '../activities/pki/resource-secrets.ts';
 import { deliverSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
-import { FORMAT_METADATA, parseStored } from '../domain/store/formats.ts';
+import { FORMAT_METADATA, parseStoredDocument } from '../domain/store/formats.ts';
 import { machineCertificates } from '../domain/resources/machine-certificates.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
 import { manifestKey } from '../domain/zone/state/manifest.ts';
 import { writeLog } from './log.ts';
 
-type Signer = Pick<Clients, 'ec2' | 's3' | 'kms'>;
+type Signer = Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>;
 
 /**
  * Interval between polls for signing requests; a service's first instance on a node waits this long. Each poll lists
@@ -54,7 +54,7 @@ export async function runCertificateRenewalLoop(
   const logRefused = problemLogger('cannot renew certificates');
   let busyUntil = 0;
   while (!signal.aborted) {
-    const { signed, problems } = await signRenewalRequests(clients, bucket, signal).catch(
+    const { signed, problems } = await signCertificateRenewalRequests(clients, bucket, signal).catch(
       (error: unknown) => ({
         signed: 0,
         problems: [String(error)],
@@ -96,7 +96,7 @@ function problemLogger(message: string): (problems: readonly string[]) => void {
 }
 
 /** Signs the requests that are newer than their machine's certificates. */
-export async function signRenewalRequests(
+export async function signCertificateRenewalRequests(
   clients: Signer,
   bucket: string,
   signal: AbortSignal,
@@ -139,7 +139,7 @@ async function renew(
       'ForeignResource',
       `the certificates file is not in the manifest of zone "${zone}"`,
     );
-  const plan = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
+  const plan = parseStoredDocument(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   const { operation = '' } = manifest;
   await verifyMachineIdentity(clients, plan, { ...entry.owner, zone: manifest.zone, operation }, signal);
   const services = await servicesPlacedOnMachine(clients.s3, manifest.zone, plan, signal);

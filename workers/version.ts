@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WORKER_DEPLOYMENT_NAME, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
-import { deleteOldVersions, promoteVersion } from '../connections/version-changes.ts';
+import { deleteOldWorkerVersions, promoteWorkerVersion } from '../connections/version-changes.ts';
 
 /**
  * The version of a workflow bundle: a hash of its code, which is the same wherever it was built. The source map is left
@@ -27,7 +27,7 @@ export const pinnedDeploymentOptions = (version: string): WorkerDeploymentOption
  * True if a starting worker's version should become Temporal's current version: it is not older than the current one,
  * and has never been current. So restarting a worker of an older or rolled-back release changes nothing.
  */
-export function shouldBecomeCurrent(version: string, versions: readonly WorkerVersion[]): boolean {
+export function shouldPromoteWorkerVersion(version: string, versions: readonly WorkerVersion[]): boolean {
   const own = versions.find((one) => one.version === version);
   const current = versions.find(({ state }) => state === 'current');
   if (own === undefined || own === current || own.activeSince !== undefined) return false;
@@ -41,16 +41,22 @@ const POLL_MS = 200;
  *
  * @param takesOver make the version current even if it is older; for setups that run one release at a time
  */
-export async function registerVersion(client: Client, version: string, takesOver = false): Promise<void> {
+export async function registerTemporalWorkerVersion(
+  client: Client,
+  version: string,
+  takesOver = false,
+): Promise<void> {
   // Delete old versions first: once a deployment reaches its version limit, Temporal never lists a new one.
-  await deleteOldVersions(client);
+  await deleteOldWorkerVersions(client);
   for (;;) {
     const known = await workerVersions(client);
     const { versions } = known;
     const own = versions.find((one) => one.version === version);
     if (own !== undefined) {
-      const isToBePromoted = takesOver ? own.state !== 'current' : shouldBecomeCurrent(version, versions);
-      if (!isToBePromoted || (await promoteVersion(client, version, known))) return;
+      const isToBePromoted = takesOver
+        ? own.state !== 'current'
+        : shouldPromoteWorkerVersion(version, versions);
+      if (!isToBePromoted || (await promoteWorkerVersion(client, version, known))) return;
     }
     await sleep(POLL_MS);
   }
@@ -60,7 +66,7 @@ export async function registerVersion(client: Client, version: string, takesOver
 const RECHECK_MS = 10_000;
 
 /** Runs until `ended` aborts, and registers this worker version again whenever Temporal has no current version. */
-export async function keepVersionRegistered(
+export async function keepWorkerVersionRegistered(
   client: Client,
   version: string,
   takesOver: boolean,
@@ -71,7 +77,7 @@ export async function keepVersionRegistered(
       await sleep(RECHECK_MS, undefined, { signal: ended });
       const { versions } = await workerVersions(client);
       if (!versions.some(({ state }) => state === 'current'))
-        await registerVersion(client, version, takesOver);
+        await registerTemporalWorkerVersion(client, version, takesOver);
     } catch {
       // Temporal is unreachable, or the process is stopping. The next iteration, if any, tries again.
     }

@@ -6,10 +6,14 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
 import { readFileSync } from 'node:fs';
 import { withMutationCheck } from '../activities/cloud/aws/mutation-check.ts';
-import { etcdQuotaMetric } from '../activities/cloud/aws/request-metrics.ts';
-import { fenceReader, LONGEST_REQUEST_MS, cachedLeaseChecks } from '../activities/cloud/fences.ts';
-import { enforceCoordinationQuota } from '../activities/service/coordination-quota.ts';
-import { syncPlacementHostNames } from '../activities/service/host-groups.ts';
+import { createEtcdQuotaGaugeSetter } from '../activities/cloud/aws/request-metrics.ts';
+import {
+  createFencingTokenReader,
+  LONGEST_REQUEST_MS,
+  createZoneLockCheckCache,
+} from '../activities/cloud/fences.ts';
+import { enforceServiceEtcdQuotas } from '../activities/service/coordination-quota.ts';
+import { syncServiceHostListsToEtcd } from '../activities/service/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
 import { openMachineStore } from '../agents/host/store.ts';
 import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
@@ -18,10 +22,10 @@ import { MACHINE_CONFIG_PATH, parseMachineConfig, readAgentSettings } from '../d
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { RESOURCE_SECRETS_ID } from '../domain/zone/kubernetes/resource-secrets.ts';
-import { GateSecrets } from './gate-secrets.ts';
+import { MetricGateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
 import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
-import { writeLog, stepLogInterceptor } from './log.ts';
+import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
 
@@ -51,8 +55,8 @@ const scratch = {
   etcd: '/usr/local/bin/etcd',
   etcdutl: '/usr/local/bin/etcdutl',
 };
-const gateSecrets = new GateSecrets(() => openMachineStore(config));
-const resourceSecrets = new GateSecrets(() => openMachineStore(config), RESOURCE_SECRETS_ID);
+const gateSecrets = new MetricGateSecrets(() => openMachineStore(config));
+const resourceSecrets = new MetricGateSecrets(() => openMachineStore(config), RESOURCE_SECRETS_ID);
 const access = {
   kubernetes: { server: cluster.apiEndpoint, caFile: caFile('kubernetes'), ...pair('operator') },
   etcd: { endpoints: cluster.etcd.endpoints, caFile: caFile('etcd'), ...pair('etcd-client') },
@@ -68,7 +72,7 @@ const access = {
 const settings = {
   consistencyWindowMs: 0,
   pollMs: 1_000,
-  permits: cachedLeaseChecks(fenceReader(s3, config.bucket)),
+  permits: createZoneLockCheckCache(createFencingTokenReader(s3, config.bucket)),
 };
 
 export interface ZoneWorkerOptions {
@@ -101,16 +105,16 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerOptions = {}): 
     maxHeartbeatThrottleInterval: '2 seconds',
     ...options,
     activities: wrap ? wrap(activities) : activities,
-    interceptors: { activity: [stepLogInterceptor] },
+    interceptors: { activity: [planStepLoggingInterceptor] },
   });
   writeLog({ level: 'INFO', message: 'worker ready', queue: taskQueue });
   const ended = new AbortController();
   void runEtcdQuotaEnforcementLoop(
-    () => enforceCoordinationQuota(access.discovery),
-    isMonitored(config) ? etcdQuotaMetric(Runtime.instance().metricMeter) : undefined,
+    () => enforceServiceEtcdQuotas(access.discovery),
+    isMonitored(config) ? createEtcdQuotaGaugeSetter(Runtime.instance().metricMeter) : undefined,
     ended.signal,
   );
-  void syncPlacementHostNames(access, ended.signal, (error) =>
+  void syncServiceHostListsToEtcd(access, ended.signal, (error) =>
     writeLog({
       level: 'WARN',
       message: "cannot update the services' host lists in the discovery etcd",

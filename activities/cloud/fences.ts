@@ -1,34 +1,34 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
-  fenceKey,
+  zoneLockDocumentKey,
   isServiceStateKey,
   isSameFence,
-  zoneOfKey,
+  zoneToLockForStoreKey,
   type Fence,
   type Lease,
 } from '../../domain/lock/fence.ts';
 import { lockStateSchema, isFenceValid, type CurrentLease } from '../../domain/lock/leases.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { MutationCheck } from './mutation-guard.ts';
 import { readObject } from './store/objects.ts';
 
 /** Reads a zone's current fencing token and lock holder from the zone store, without caching. */
-export type ReadFence = (zone: string, signal: AbortSignal) => Promise<CurrentLease | undefined>;
+export type FencingTokenReader = (zone: string, signal: AbortSignal) => Promise<CurrentLease | undefined>;
 
 const parseFence = (text: string, zone: string): CurrentLease =>
-  readStored(lockStateSchema, text, `fence "${fenceKey(zone)}"`);
+  parseStoredJsonText(lockStateSchema, text, `fence "${zoneLockDocumentKey(zone)}"`);
 
-export const fenceReader =
-  (s3: S3Client, bucket: string): ReadFence =>
+export const createFencingTokenReader =
+  (s3: S3Client, bucket: string): FencingTokenReader =>
   async (zone, signal) => {
-    const object = await readObject(s3, { bucket, key: fenceKey(zone) }, signal);
+    const object = await readObject(s3, { bucket, key: zoneLockDocumentKey(zone) }, signal);
     return object && parseFence(object.text, zone);
   };
 
 /** @throws {ZonewrightError} `Fenced` unless `fence` belongs to a lease that is currently open on the zone */
-export async function checkFence(
-  readFence: ReadFence | undefined,
+export async function assertFencingTokenIsCurrent(
+  readFence: FencingTokenReader | undefined,
   fence: Fence | undefined,
   action: string,
   signal: AbortSignal,
@@ -74,10 +74,10 @@ export const FENCE_CHECK_TTL_MS = 2_000;
  * The check throws `Fenced` if the lease has ended, or if the request writes a zone store object that the lease does
  * not cover (a shared lock covers only service objects). An operation without a lock passes for all other requests.
  */
-export function createLeaseCheck(readFence: ReadFence | undefined, lease: Lease): MutationCheck {
+export function createZoneLockCheck(readFence: FencingTokenReader | undefined, lease: Lease): MutationCheck {
   const mustBeOpen = 'none' in lease ? () => Promise.resolve() : openLeaseCheck(readFence, lease);
   return async (request, key = '') => {
-    const zone = zoneOfKey(key);
+    const zone = zoneToLockForStoreKey(key);
     const isCovered = 'zone' in lease && lease.zone === zone && (!lease.turn || isServiceStateKey(key));
     if (zone === undefined || isCovered) return mustBeOpen(request);
     const operation = 'none' in lease ? lease.none : holderOf(lease);
@@ -88,33 +88,36 @@ export function createLeaseCheck(readFence: ReadFence | undefined, lease: Lease)
   };
 }
 
-function openLeaseCheck(readFence: ReadFence | undefined, lease: Fence): (request: string) => Promise<void> {
+function openLeaseCheck(
+  readFence: FencingTokenReader | undefined,
+  lease: Fence,
+): (request: string) => Promise<void> {
   const { signal } = new AbortController();
   let elapsedMs = (): number => Infinity;
   return async (request) => {
     // A loop, because the read itself may be slow, or the process may be suspended during it.
     while (elapsedMs() > FENCE_CHECK_TTL_MS) {
       const timer = stopwatch();
-      await checkFence(readFence, lease, `send ${request}`, signal);
+      await assertFencingTokenIsCurrent(readFence, lease, `send ${request}`, signal);
       elapsedMs = timer;
     }
   };
 }
 
-export type LeaseChecks = (lease: Lease) => MutationCheck;
+export type ZoneLockCheckFactory = (lease: Lease) => MutationCheck;
 
 /** Maximum number of cached lease checks. Evicting one only costs another read of the fence. */
 const MAX_CACHED_CHECKS = 100;
 
 /** Returns a cache of lease checks for this process, so that activities under one lease share their fence reads. */
-export function cachedLeaseChecks(readFence: ReadFence | undefined): LeaseChecks {
+export function createZoneLockCheckCache(readFence: FencingTokenReader | undefined): ZoneLockCheckFactory {
   const cache = new Map<string, { readonly fence: Fence; readonly mustHold: MutationCheck }>();
   return (lease) => {
-    if ('none' in lease) return createLeaseCheck(readFence, lease);
+    if ('none' in lease) return createZoneLockCheck(readFence, lease);
     const key = `${lease.zone} ${lease.turn?.operation ?? ''}`;
     const known = cache.get(key);
     if (known && isSameFence(known.fence, lease)) return known.mustHold;
-    const mustHold = createLeaseCheck(readFence, lease);
+    const mustHold = createZoneLockCheck(readFence, lease);
     if (cache.size >= MAX_CACHED_CHECKS) cache.clear();
     cache.set(key, { fence: lease, mustHold });
     return mustHold;

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import {
   delegatedNameServers,
-  closestServedDomain,
+  closestDomainWithNameServers,
   parentDomain,
   normalizeDnsName,
   dnsRecordValues,
@@ -13,9 +13,9 @@ import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
-import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
+import { createDnsRecordLookups } from '../cloud/aws/dns-sources.ts';
 import { minOfLocalAndTemporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -85,7 +85,7 @@ export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'poll
 });
 
 async function requireNameServers(dns: Dns, domain: string, signal: AbortSignal) {
-  const served = await closestServedDomain(dns, domain, signal);
+  const served = await closestDomainWithNameServers(dns, domain, signal);
   if (served !== undefined) return served;
   throw new NotYet(`waiting until "${domain}" or a parent domain has name servers`, DELAY_MS);
 }
@@ -114,7 +114,7 @@ export interface ZoneRecordsQuery {
 }
 
 export const environmentDnsQueries = (
-  { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
+  { s3, route53 }: Pick<WorkerAwsClients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => ({
   /** Finds the environment's DNS records that currently point at the zone. */
@@ -123,7 +123,7 @@ export const environmentDnsQueries = (
     async ({ bucket, zone, names }: ZoneRecordsQuery): Promise<LiveDnsRecords> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
-      return findLiveRecords(manifest, dnsRecordSources(route53, dns, signal), names);
+      return findLiveRecords(manifest, createDnsRecordLookups(route53, dns, signal), names);
     },
   ),
 });

@@ -1,31 +1,34 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { ENVIRONMENT_KEY, type EnvironmentRecord } from '../../domain/environment.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
-import { readEnvironment } from '../cloud/store/environment.ts';
-import { fenceReader } from '../cloud/fences.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
+import { createFencingTokenReader } from '../cloud/fences.ts';
 import { writeIfUnchanged } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 /** An update to the environment record, which stores the zones that the environment's DNS records point at. */
-export type EnvironmentUpdate = Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion' | 'updatedAt'> & {
+export type EnvironmentDnsStateUpdate = Pick<
+  EnvironmentRecord,
+  'promoted' | 'shares' | 'promotion' | 'updatedAt'
+> & {
   readonly bucket: string;
   readonly operation: string;
 };
 
-export const environmentMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const environmentMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   /**
    * Records which zones the environment's DNS records point at, or might point at while a promotion is running.
    * Fails with `Conflict` while another promotion still holds its zone's lock. A terminated promotion holds no lock.
    */
   'environment.note': asActivity(
     'record the promoted zone',
-    async ({ bucket, operation, ...note }: EnvironmentUpdate) => {
+    async ({ bucket, operation, ...note }: EnvironmentDnsStateUpdate) => {
       const signal = Context.current().cancellationSignal;
-      const stored = await readEnvironment(s3, bucket, signal);
+      const stored = await readEnvironmentDnsState(s3, bucket, signal);
       const other = stored?.record.promotion;
       if (other !== undefined && other.operation !== operation) {
-        const held = await fenceReader(s3, bucket)(other.zone, signal);
+        const held = await createFencingTokenReader(s3, bucket)(other.zone, signal);
         if (held?.holders?.some((holder) => holder.operation === other.operation))
           throw new ZonewrightError(
             'Conflict',

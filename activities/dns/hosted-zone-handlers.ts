@@ -17,10 +17,15 @@ import { allPages, chunksOf, collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { TagChanges } from '../../domain/zone/spec/tags.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { emptyHostedZone } from '../cloud/aws/record-sets.ts';
-import { describeDifferences, isInSweepScope, toLeftoverResource, requiredField } from '../cloud/aws/tags.ts';
+import { deleteHostedZoneRecords } from '../cloud/aws/record-sets.ts';
+import {
+  describeDifferences,
+  isInSweepScope,
+  toLeftoverResource,
+  requireAwsResponseField,
+} from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Ref = RefOf<'hosted-zone'>;
@@ -31,13 +36,15 @@ type Ref = RefOf<'hosted-zone'>;
  */
 export function hostedZoneHandler({
   route53,
-}: Pick<Clients, 'route53'>): ResourceHandler<PlanOf<'hosted-zone'>, Ref> {
+}: Pick<WorkerAwsClients, 'route53'>): ResourceHandler<PlanOf<'hosted-zone'>, Ref> {
   const details = async (Id: string, signal: AbortSignal) =>
     undefinedIfNotFound(route53.send(new GetHostedZoneCommand({ Id }), { abortSignal: signal }));
   return {
     async describe(plan, { token, signal }) {
       const named = await zonesNamed(route53, `${plan.domain}.`, signal);
-      const answers = await Promise.all(named.map(({ Id }) => details(requiredField(Id, 'Id'), signal)));
+      const answers = await Promise.all(
+        named.map(({ Id }) => details(requireAwsResponseField(Id, 'Id'), signal)),
+      );
       return answers.flatMap((answer) => {
         const { HostedZone: zone, DelegationSet: set, VPCs = [] } = answer ?? {};
         // Each VPC can have its own private hosted zone with this name.
@@ -65,7 +72,7 @@ export function hostedZoneHandler({
       });
       const { HostedZone, DelegationSet } = await route53.send(command, { abortSignal: signal });
       return {
-        id: idOf(requiredField(HostedZone, 'HostedZone')),
+        id: idOf(requireAwsResponseField(HostedZone, 'HostedZone')),
         nameServers: serversOf(DelegationSet?.NameServers),
       };
     },
@@ -77,7 +84,7 @@ export function hostedZoneHandler({
 
     /** Deletes all records first, because Route 53 only deletes empty hosted zones. */
     async remove(ref, _plan, { signal }) {
-      await ignoreNotFound(emptyHostedZone(route53, ref.id, signal));
+      await ignoreNotFound(deleteHostedZoneRecords(route53, ref.id, signal));
       await ignoreNotFound(
         route53.send(new DeleteHostedZoneCommand({ Id: ref.id }), { abortSignal: signal }),
       );
@@ -122,7 +129,7 @@ const tagsInComment = (comment = ''): Record<string, string> =>
     comment.split(' ').map((pair) => [pair.split('=')[0] ?? '', pair.split('=').slice(1).join('=')]),
   );
 
-const idOf = (zone: HostedZone): string => requiredField(zone.Id, 'Id').split('/').at(-1) ?? '';
+const idOf = (zone: HostedZone): string => requireAwsResponseField(zone.Id, 'Id').split('/').at(-1) ?? '';
 const serversOf = (names: readonly string[] = []): string[] =>
   names.map((name) => name.replace(/\.$/, '')).toSorted();
 
@@ -131,7 +138,7 @@ const serversOf = (names: readonly string[] = []): string[] =>
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeTagsForResource.html
  */
 export async function tagHostedZone(
-  route53: Clients['route53'],
+  route53: WorkerAwsClients['route53'],
   ResourceId: string,
   tags: TagChanges,
   abortSignal: AbortSignal,
@@ -152,7 +159,10 @@ export async function tagHostedZone(
 /** Handler for the account's reusable delegation set, which all zones share. */
 export const delegationSetHandler = ({
   route53,
-}: Pick<Clients, 'route53'>): ResourceHandler<PlanOf<'delegation-set'>, RefOf<'delegation-set'>> => ({
+}: Pick<WorkerAwsClients, 'route53'>): ResourceHandler<
+  PlanOf<'delegation-set'>,
+  RefOf<'delegation-set'>
+> => ({
   shared: true,
 
   async describe(plan, { signal }) {
@@ -169,7 +179,7 @@ export const delegationSetHandler = ({
   async create(plan, { signal }) {
     const command = new CreateReusableDelegationSetCommand({ CallerReference: plan.callerReference });
     const { DelegationSet } = await route53.send(command, { abortSignal: signal });
-    return refOf(requiredField(DelegationSet, 'DelegationSet'));
+    return refOf(requireAwsResponseField(DelegationSet, 'DelegationSet'));
   },
 
   /** Does nothing: parent domains delegate to the set's name servers, and a new set would get different ones. */
@@ -181,6 +191,6 @@ export const delegationSetHandler = ({
 
 /** Returns a delegation set's name servers and its id, without the optional prefix `/delegationset/`. */
 const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
-  id: requiredField(set.Id, 'Id').split('/').at(-1) ?? '',
+  id: requireAwsResponseField(set.Id, 'Id').split('/').at(-1) ?? '',
   nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),
 });

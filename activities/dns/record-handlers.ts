@@ -12,12 +12,12 @@ import {
 import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY, collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
   changeDnsRecords,
   listHostedZoneRecords,
-  pendingChangeReason,
+  dnsChangeWaitReason,
   dnsRecordKey,
   sortedRecordValues,
   toRecordSet,
@@ -27,11 +27,11 @@ import {
   isInSweepScope,
   missingComponentsField,
   toLeftoverResource,
-  requiredField,
-  tagList,
+  requireAwsResponseField,
+  toAwsTagList,
   tagsOf,
 } from '../cloud/aws/tags.ts';
-import { cachedRead } from '../runtime/handler-context.ts';
+import { readWithDriftCheckCache } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'dns-records'>;
@@ -41,7 +41,9 @@ type Ref = RefOf<'dns-records'>;
  * Handler for DNS records. Records cannot be tagged, so they are identified by hosted zone, name and type,
  * and count as ours if their values match the plan.
  */
-export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): ResourceHandler<Plan, Ref> {
+export function dnsRecordsHandler({
+  route53,
+}: Pick<WorkerAwsClients, 'route53'>): ResourceHandler<Plan, Ref> {
   const change = async (
     plan: Plan,
     Action: 'CREATE' | 'UPSERT',
@@ -59,7 +61,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
     async describe(plan, context) {
       const read = () =>
         undefinedIfNotFound(listHostedZoneRecords(route53, plan.hostedZoneId, context.signal));
-      const sets = (await cachedRead(context, plan.hostedZoneId, read)) ?? [];
+      const sets = (await readWithDriftCheckCache(context, plan.hostedZoneId, read)) ?? [];
       const existing = planned(plan, sets);
       if (existing.length === 0) return [];
       const mismatch = existing.flatMap(({ set, wanted }) =>
@@ -129,7 +131,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
       const parents = zones.filter(({ Name = '' }) => `${domain}.`.endsWith(`.${Name}`));
       const found = await Promise.all(
         parents.map(async ({ Id }) => {
-          const zoneId = requiredField(Id, 'Id').split('/').at(-1) ?? '';
+          const zoneId = requireAwsResponseField(Id, 'Id').split('/').at(-1) ?? '';
           const sets = (await undefinedIfNotFound(listHostedZoneRecords(route53, zoneId, signal))) ?? [];
           const below = sets.filter(({ Name = '' }) => `.${Name}`.endsWith(`.${domain}.`));
           return below.map(({ Name, Type }) => `${zoneId}/${dnsRecordKey(Name, Type)}`);
@@ -138,7 +140,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
       return found.flat().map((id) => ({ id, ref: { id } }));
     },
 
-    pending: ({ changeId }, _plan, { signal }) => pendingChangeReason(route53, changeId, signal),
+    pending: ({ changeId }, _plan, { signal }) => dnsChangeWaitReason(route53, changeId, signal),
   };
 }
 
@@ -167,7 +169,7 @@ type EnvironmentNamesRef = RefOf<'environment-names'>;
  */
 export function environmentDnsRecordsHandler({
   route53,
-}: Pick<Clients, 'route53'>): ResourceHandler<EnvironmentNamesPlan, EnvironmentNamesRef> {
+}: Pick<WorkerAwsClients, 'route53'>): ResourceHandler<EnvironmentNamesPlan, EnvironmentNamesRef> {
   const currentRecords = async (
     { hostedZoneId, records, before }: EnvironmentNamesPlan,
     signal: AbortSignal,
@@ -214,7 +216,7 @@ export function environmentDnsRecordsHandler({
 
     leftovers: 'with its parent',
 
-    pending: ({ changeId }, _plan, { signal }) => pendingChangeReason(route53, changeId, signal),
+    pending: ({ changeId }, _plan, { signal }) => dnsChangeWaitReason(route53, changeId, signal),
   };
 }
 
@@ -247,7 +249,7 @@ const CHECK_SETTINGS = { RequestInterval: 10, FailureThreshold: 3 } as const;
 /** Handler for Route 53 health checks. The step's token is the caller reference, which makes creation idempotent. */
 export function healthCheckHandler({
   route53,
-}: Pick<Clients, 'route53'>): ResourceHandler<HealthCheckPlan, RefOf<'health-check'>> {
+}: Pick<WorkerAwsClients, 'route53'>): ResourceHandler<HealthCheckPlan, RefOf<'health-check'>> {
   const all = (signal: AbortSignal) =>
     collectPages(
       paginateListHealthChecks({ client: route53 }, {}, { abortSignal: signal }),
@@ -259,7 +261,7 @@ export function healthCheckHandler({
       return (await all(signal))
         .filter(({ CallerReference }) => CallerReference === token)
         .map(({ Id, HealthCheckConfig: config }) => ({
-          ref: { id: requiredField(Id, 'Id') },
+          ref: { id: requireAwsResponseField(Id, 'Id') },
           owned: true,
           attempt: 0,
           mismatch: describeDifferences({
@@ -278,14 +280,14 @@ export function healthCheckHandler({
       } as const;
       const command = new CreateHealthCheckCommand({ CallerReference: token, HealthCheckConfig });
       const { HealthCheck: created } = await route53.send(command, { abortSignal: signal });
-      return { id: requiredField(created?.Id, 'Id') };
+      return { id: requireAwsResponseField(created?.Id, 'Id') };
     },
 
     async complete(ref, _plan, { tags, signal }) {
       const command = new ChangeTagsForResourceCommand({
         ResourceType,
         ResourceId: ref.id,
-        AddTags: tagList(tags),
+        AddTags: toAwsTagList(tags),
       });
       await route53.send(command, { abortSignal: signal });
       return ref;
@@ -298,7 +300,7 @@ export function healthCheckHandler({
 
     async leftovers(scope, { signal }) {
       const tagged = async ({ Id }: HealthCheck) => {
-        const id = requiredField(Id, 'Id');
+        const id = requireAwsResponseField(Id, 'Id');
         const command = new ListTagsForResourceCommand({ ResourceType, ResourceId: id });
         const { ResourceTagSet } = await route53.send(command, { abortSignal: signal });
         return { id, tags: tagsOf(ResourceTagSet?.Tags) };

@@ -3,15 +3,15 @@ import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { readRetention } from '../../domain/etcd/retention-record.ts';
-import { REVISION_BUMP_METADATA_KEY, machineKeys } from '../../domain/machine-config.ts';
+import { REVISION_BUMP_METADATA_KEY, zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { COPY_PART_BYTES, copyVersion } from '../cloud/store/multipart-copy.ts';
+import { COPY_PART_BYTES, copyS3ObjectVersion } from '../cloud/store/multipart-copy.ts';
 import {
   attemptThatWroteObject,
-  deleteVersion,
+  deleteS3ObjectVersion,
   tagsToMetadata,
   ownsObject,
   putObject,
@@ -30,7 +30,7 @@ import type { StoreSettings } from '../store/document-handler.ts';
  * that owns the backup. The zone's own Temporal worker uploads the snapshot, and has no permission to delete.
  */
 export const etcdBackupHandler = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   { bucket: store }: StoreSettings,
 ): ResourceHandler<PlanOf<'etcd-backup'>, RefOf<'etcd-backup'>> => ({
   async describe({ bucket, folder, claim }, { owner, signal }) {
@@ -75,7 +75,7 @@ export const etcdBackupHandler = (
 
 /** Deletes a backup's objects. The record is deleted first, so a partly deleted backup is never listed as valid. */
 export async function removeBackup(
-  s3: Clients['s3'],
+  s3: WorkerAwsClients['s3'],
   bucket: string,
   folder: string,
   signal: AbortSignal,
@@ -85,21 +85,21 @@ export async function removeBackup(
   const rank = (key: string): number => (key === record ? 0 : key === claim ? 2 : 1);
   const versions = await listObjectVersions(s3, bucket, folder, signal);
   for (const { key, versionId } of versions.toSorted((a, b) => rank(a.key) - rank(b.key))) {
-    await deleteVersion(s3, { bucket, key }, versionId, signal);
+    await deleteS3ObjectVersion(s3, { bucket, key }, versionId, signal);
   }
 }
 
 type Plan = PlanOf<'snapshot-copy'>;
 
 const keyOf = ({ roleId, instanceId, storePrefix }: Plan): string =>
-  machineKeys(`${roleId}:${instanceId}`, storePrefix).snapshot;
+  zoneStoreKeysOfMachine(`${roleId}:${instanceId}`, storePrefix).snapshot;
 
 /**
  * Handler for the server-side copy of a snapshot into a machine's folder. S3 hashes a single-request copy, and the
  * hash must match the proven snapshot. A multipart copy has no overall hash; the machine verifies it before restoring.
  */
 export const snapshotCopyHandler = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   { bucket: store }: StoreSettings,
   partBytes = COPY_PART_BYTES,
 ): ResourceHandler<Plan, RefOf<'snapshot-copy'>> => ({
@@ -129,10 +129,10 @@ export const snapshotCopyHandler = (
     if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
     const metadata = { ...tagsToMetadata(tags), [REVISION_BUMP_METADATA_KEY]: String(bumpRevision) };
     const source = { ...from, bucket, bytes };
-    const { versionId, ...copy } = await copyVersion(s3, source, to, { metadata, signal, partBytes });
+    const { versionId, ...copy } = await copyS3ObjectVersion(s3, source, to, { metadata, signal, partBytes });
     const copied = hex(copy.sha256);
     if (copy.sha256 === undefined || copied === sha256) return { id: to.key, versionId };
-    await deleteVersion(s3, to, versionId, signal);
+    await deleteS3ObjectVersion(s3, to, versionId, signal);
     throw new ZonewrightError(
       'GateFailed',
       `Version ${from.versionId} of "${from.key}" has SHA-256 ${copied || 'unknown'}, expected ${sha256}`,
@@ -142,7 +142,7 @@ export const snapshotCopyHandler = (
   async remove({ id, versionId }, plan, { signal }) {
     const bucket = plan?.bucket ?? store;
     await abortUploads(s3, bucket, id, signal);
-    await deleteVersion(s3, { bucket, key: id }, versionId, signal);
+    await deleteS3ObjectVersion(s3, { bucket, key: id }, versionId, signal);
   },
 
   async leftovers(scope, { signal }) {

@@ -9,10 +9,10 @@ import {
   backupKeys,
   type ProofRecord,
   type SnapshotRecord,
-  type StateHash,
+  type EtcdStateHash,
 } from '../../domain/etcd/backup.ts';
 import {
-  proofChecks,
+  checkRestoredSnapshot,
   proofVerdict,
   type ProofEvidence,
   type RestoredState,
@@ -30,8 +30,8 @@ import {
 import {
   writeSnapshotMarker,
   streamSnapshot,
-  readStateAtRevision,
-  withSourceMember,
+  readEtcdKeyCountAndHash,
+  withEtcdMemberForSnapshot,
   type SnapshotMarker,
   type SnapshotSourceMember,
 } from './snapshot.ts';
@@ -60,7 +60,7 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
   'etcd.snapshot': asActivity('back up etcd', async (input: SnapshotInput): Promise<SnapshotRecord> => {
     const signal = Context.current().cancellationSignal;
     const mark = await writeSnapshotMarker(etcd);
-    return withSourceMember(etcd, mark, (member) => takeSnapshot(s3, input, member, mark, signal));
+    return withEtcdMemberForSnapshot(etcd, mark, (member) => takeSnapshot(s3, input, member, mark, signal));
   }),
 
   /**
@@ -75,7 +75,7 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
     if (!record)
       throw new ZonewrightError('GateFailed', `Cannot prove backup "${input.backup}": it has no snapshot`);
     const evidence = await gatherEvidence(s3, scratch, input.bucket, record, signal);
-    const checks = proofChecks(record, evidence);
+    const checks = checkRestoredSnapshot(record, evidence);
     return {
       format: 1,
       backup: input.backup,
@@ -112,7 +112,7 @@ async function takeSnapshot(
   );
   const bytes = streamSnapshot(member, signal);
   const first = await bytes.next();
-  const state = readStateAtRevision(member, mark.revision);
+  const state = readEtcdKeyCountAndHash(member, mark.revision);
   // The query runs while the member streams the snapshot. An error surfaces when it is awaited, after the upload.
   state.catch(() => undefined);
   const uploaded = await uploadStream(s3, { bucket, key }, prepend(first, bytes), { signal, onBytes });
@@ -188,7 +188,11 @@ async function nonceAt(client: Etcd3, { key, revision }: NonNullable<SnapshotRec
 }
 
 /** Hashes the restored data at a revision, after compacting it as far as the source etcd was when it was hashed. */
-async function hashAsOf(client: Etcd3, revision: string, { compactRevision }: StateHash): Promise<StateHash> {
+async function hashAsOf(
+  client: Etcd3,
+  revision: string,
+  { compactRevision }: EtcdStateHash,
+): Promise<EtcdStateHash> {
   const hash = await hashAtRevision(client, revision);
   if (BigInt(hash.compactRevision) >= BigInt(compactRevision)) return hash;
   await client.kv.compact({ revision: compactRevision });

@@ -2,11 +2,17 @@ import type { Etcd3 } from 'etcd3';
 import { z } from 'zod';
 import { AGENTS } from '../../domain/agents.ts';
 import type { DiscoveryUser } from '../../domain/discovery/access.ts';
-import { borderKey, memberKey, nodePrefix, nodeRouterKey, routerKey } from '../../domain/discovery/keys.ts';
+import {
+  borderKey,
+  discoveryMemberKey,
+  nodePrefix,
+  nodeRouterReportKey,
+  routerReportKey,
+} from '../../domain/discovery/keys.ts';
 import { borderSchema, memberSchema } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
-import { discoveryUsers } from '../../domain/machines/agent.ts';
+import { predictQuorumAfterChange } from '../../domain/etcd/quorum.ts';
+import { discoveryEtcdUsersForMachine } from '../../domain/machines/agent.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
@@ -134,7 +140,7 @@ export const etcdVoterHandler = (
         'GateFailed',
         `Cannot promote etcd member "${plan.name}": no member has peer URL ${plan.peerUrl}`,
       );
-    const { allowed, reasons } = projectMembershipChange(members, { change: 'promote', id: member.id });
+    const { allowed, reasons } = predictQuorumAfterChange(members, { change: 'promote', id: member.id });
     if (!allowed)
       throw new NotYet(`waiting to promote etcd member "${plan.name}": ${reasons.join('; ')}`, pollMs);
     await withEtcd(access, `promote etcd member "${plan.name}"`, (client) =>
@@ -201,7 +207,7 @@ function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }:
 } {
   const role = podCidr === undefined ? 'border' : 'worker';
   const isRouting = router && withheld === undefined;
-  const all = Object.entries(discoveryUsers({ instanceId, role, isRouting }, AGENTS));
+  const all = Object.entries(discoveryEtcdUsersForMachine({ instanceId, role, isRouting }, AGENTS));
   const users = all.filter(([id]) => id !== `discovery-${withheld}`).map(([, user]) => user);
   if (podCidr === undefined)
     return {
@@ -210,17 +216,17 @@ function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }:
       users,
     };
   const value = JSON.stringify(memberSchema.parse({ podCidr, instanceId, name: machine, privateIp }));
-  return { key: memberKey(nodeName({ instanceId, role })), value, users };
+  return { key: discoveryMemberKey(nodeName({ instanceId, role })), value, users };
 }
 
 async function removeUsersAndKeys(client: Etcd3, plan: DiscoveryMemberPlan): Promise<void> {
   // Delete the users first, so the machine's agents cannot write the keys again.
   for (const user of memberOf(plan).users) await removeDiscoveryUser(client, user);
   if (plan.podCidr === undefined) {
-    await client.delete().key(routerKey(plan.instanceId)).exec();
+    await client.delete().key(routerReportKey(plan.instanceId)).exec();
     return;
   }
   const node = nodeName({ instanceId: plan.instanceId, role: 'worker' });
   await client.delete().prefix(nodePrefix(node)).exec();
-  await client.delete().key(nodeRouterKey(node)).exec();
+  await client.delete().key(nodeRouterReportKey(node)).exec();
 }

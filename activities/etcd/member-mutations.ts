@@ -14,7 +14,7 @@ import { asActivity } from '../runtime/failures.ts';
 export type { EtcdAccess } from '../cloud/etcd/client.ts';
 
 /** Key that health checks write to verify that etcd accepts writes. */
-export const HEALTH_KEY = '/zonewright/health';
+export const ETCD_HEALTH_CHECK_KEY = '/zonewright/health';
 const DELAY_MS = 1_000;
 
 export interface EtcdHealth {
@@ -44,13 +44,16 @@ async function checkHealth(client: Etcd3, expected: number | undefined): Promise
   // Unique per run and attempt, so concurrent checks write different values.
   const { activityId, attempt, workflowExecution } = Context.current().info;
   const nonce = `${workflowExecution?.runId}/${activityId}/${attempt}/${Date.now()}`;
-  const put = await client.put(HEALTH_KEY).value(nonce);
-  const read = await client.get(HEALTH_KEY).exec();
+  const put = await client.put(ETCD_HEALTH_CHECK_KEY).value(nonce);
+  const read = await client.get(ETCD_HEALTH_CHECK_KEY).exec();
   const stored = read.kvs[0];
   const isOurs = stored?.value.toString() === nonce;
   // If another check has overwritten the value at a later revision, our write was accepted too.
   if (!isOurs && BigInt(stored?.mod_revision ?? 0) <= BigInt(put.header.revision)) {
-    throw new ZonewrightError('GateFailed', `etcd did not return the value just written to "${HEALTH_KEY}"`);
+    throw new ZonewrightError(
+      'GateFailed',
+      `etcd did not return the value just written to "${ETCD_HEALTH_CHECK_KEY}"`,
+    );
   }
   return {
     members: members.map((member) => ({

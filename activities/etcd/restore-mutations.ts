@@ -3,7 +3,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import type { Etcd3 } from 'etcd3';
 import { listEtcdAlarms, withEtcdVoters, type EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { HEALTH_KEY } from './member-mutations.ts';
+import { ETCD_HEALTH_CHECK_KEY } from './member-mutations.ts';
 
 /** The etcd key of the marker written just before a restore. No backup has its value, so the restore must erase it. */
 const MARK_KEY = '/zonewright/restore';
@@ -100,5 +100,5 @@ async function clearAlarms(client: Etcd3): Promise<void> {
   await client.maintenance.defragment({ deadline: Date.now() + DEFRAGMENT_MS });
   for (const { alarm, memberID } of alarms)
     await client.maintenance.alarm({ action: 'Deactivate', alarm, memberID });
-  await client.put(HEALTH_KEY).value('restored');
+  await client.put(ETCD_HEALTH_CHECK_KEY).value('restored');
 }

@@ -1,11 +1,16 @@
 import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
-import { changeRetention } from '../../domain/etcd/retention-record.ts';
+import { updateRetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { mergeRetentionRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { s3BackupStore, type ZoneBackupsRef } from '../cloud/store/backups.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
-import { deleteVersion, putObject, putOnce, listObjectVersions } from '../cloud/store/objects.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import {
+  deleteS3ObjectVersion,
+  putObject,
+  putS3DocumentIfAbsent,
+  listObjectVersions,
+} from '../cloud/store/objects.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import { removeBackup } from './backup-handlers.ts';
 import { minOfLocalAndTemporalNow, temporalNow } from '../runtime/clock.ts';
@@ -17,20 +22,21 @@ interface BackupFolder {
 }
 
 /** Records and deletes backups. These run outside the zone, so a compromised border cannot alter a backup. */
-export const retentionMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   /** Records which snapshot attempt succeeded, and deletes the incomplete uploads and objects of the others. */
   'backup.settle': asActivity(
     'record the backup',
     async ({ bucket, folder, record }: BackupFolder & { readonly record: SnapshotRecord }) => {
       const signal = Context.current().cancellationSignal;
-      await putOnce(s3, { bucket, key: backupKeys(folder).record }, record);
+      await putS3DocumentIfAbsent(s3, { bucket, key: backupKeys(folder).record }, record);
       const ended = await abortUploads(s3, bucket, folder, signal);
       const versions = await listObjectVersions(s3, bucket, folder, signal);
       const strays = versions.filter(
         ({ key, versionId }) =>
           key.endsWith('/snapshot.db') && !(key === record.key && versionId === record.versionId),
       );
-      for (const { key, versionId } of strays) await deleteVersion(s3, { bucket, key }, versionId, signal);
+      for (const { key, versionId } of strays)
+        await deleteS3ObjectVersion(s3, { bucket, key }, versionId, signal);
       return { ended, deleted: strays.length };
     },
   ),
@@ -67,14 +73,14 @@ export const retentionMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
 });
 
 async function removeOldBackups(
-  s3: Clients['s3'],
+  s3: WorkerAwsClients['s3'],
   { bucket, zone }: ZoneBackupsRef,
   alsoKeep?: Retention,
 ): Promise<{ removed: string[] }> {
   const signal = Context.current().cancellationSignal;
   const store = s3BackupStore(s3, bucket, signal);
   let expired: readonly Backup[] = [];
-  await changeRetention(store, zone, async (record) => {
+  await updateRetentionRecord(store, zone, async (record) => {
     // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
     const backups = await readBackups(store, zone, minOfLocalAndTemporalNow());
     const rules = alsoKeep === undefined ? record.rules : mergeRetentionRules(record.rules, alsoKeep);

@@ -58,7 +58,7 @@ export const writeSnapshotMarker = (access: EtcdAccess): Promise<SnapshotMarker>
  *
  * @throws {NotYet} if no member qualifies, with the reason for each
  */
-export async function withSourceMember<T>(
+export async function withEtcdMemberForSnapshot<T>(
   access: EtcdAccess,
   { revision, alarms }: SnapshotMarker,
   body: (member: SnapshotSourceMember) => Promise<T>,
@@ -111,7 +111,7 @@ async function inspect(access: EtcdAccess, endpoint: string, revision: string): 
  *
  * @throws {NotYet} if the revision has been compacted; the next attempt uses a later one
  */
-export async function readStateAtRevision(
+export async function readEtcdKeyCountAndHash(
   { client, endpoint }: SnapshotSourceMember,
   revision: string,
 ): Promise<Pick<SnapshotRecord, 'keys' | 'hash' | 'lastRevision'>> {

@@ -10,7 +10,7 @@ import {
   snapshotRecordSchema,
   type SnapshotRecord,
 } from '../../domain/etcd/backup.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
@@ -22,7 +22,7 @@ export async function readSnapshotRecord(
   signal: AbortSignal,
 ): Promise<SnapshotRecord | undefined> {
   const object = await orUnlisted(s3, name, readObject(s3, name, signal), signal);
-  return object && readStored(snapshotRecordSchema, object.text, `"${name.bucket}/${name.key}"`);
+  return object && parseStoredJsonText(snapshotRecordSchema, object.text, `"${name.bucket}/${name.key}"`);
 }
 
 interface Fetch {

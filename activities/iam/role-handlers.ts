@@ -21,15 +21,15 @@ import pMap from 'p-map';
 import { ec2Principal } from '../../domain/aws/partitions.ts';
 import { allPages, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreIamNotFound, ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
   toFoundResource,
   isInSweepScope,
   missingComponentsField,
   toLeftoverResource,
-  requiredField,
-  tagList,
+  requireAwsResponseField,
+  toAwsTagList,
   tagsOf,
 } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
@@ -54,7 +54,7 @@ export interface RoleSettings {
 
 /** Handler for IAM roles. `complete` adds the inline policy. An existing role with another policy is not reused. */
 export function roleHandler(
-  { iam }: Pick<Clients, 'iam'>,
+  { iam }: Pick<WorkerAwsClients, 'iam'>,
   { permissionsBoundary: PermissionsBoundary }: RoleSettings = {},
 ): ResourceHandler<Plan, RefOf<'role'>> {
   const getRole = async (RoleName: string, signal: AbortSignal): Promise<Role | undefined> =>
@@ -90,10 +90,10 @@ export function roleHandler(
         Path: IAM_PATH,
         AssumeRolePolicyDocument: JSON.stringify(trustPolicy(await iam.config.region())),
         PermissionsBoundary,
-        Tags: tagList(tags),
+        Tags: toAwsTagList(tags),
       });
       const { Role } = await iam.send(command, { abortSignal: signal });
-      return roleRefOf(requiredField(Role, 'Role'));
+      return roleRefOf(requireAwsResponseField(Role, 'Role'));
     },
 
     async complete(ref, plan, { signal }) {
@@ -139,22 +139,22 @@ export function roleHandler(
 
 /** Parses an IAM policy document, which IAM returns as URL-encoded JSON. */
 const parseDocument = (encoded: string | undefined): unknown => {
-  const text = requiredField(encoded, 'PolicyDocument');
+  const text = requireAwsResponseField(encoded, 'PolicyDocument');
   return JSON.parse(text.trimStart().startsWith('{') ? text : decodeURIComponent(text));
 };
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 const roleRefOf = (role: Role) => ({
-  id: requiredField(role.RoleId, 'RoleId'),
-  arn: requiredField(role.Arn, 'Arn'),
-  roleName: requiredField(role.RoleName, 'RoleName'),
+  id: requireAwsResponseField(role.RoleId, 'RoleId'),
+  arn: requireAwsResponseField(role.Arn, 'Arn'),
+  roleName: requireAwsResponseField(role.RoleName, 'RoleName'),
 });
 
 /** Handler for instance profiles. `complete` adds the role. An existing profile with another role is not reused. */
 export function instanceProfileHandler({
   iam,
-}: Pick<Clients, 'iam'>): ResourceHandler<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {
+}: Pick<WorkerAwsClients, 'iam'>): ResourceHandler<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {
   const get = async (InstanceProfileName: string, signal: AbortSignal) => {
     const command = new GetInstanceProfileCommand({ InstanceProfileName });
     return (await undefinedIfNotFound(iam.send(command, { abortSignal: signal })))?.InstanceProfile;
@@ -175,10 +175,10 @@ export function instanceProfileHandler({
       const command = new CreateInstanceProfileCommand({
         InstanceProfileName: plan.profileName,
         Path: IAM_PATH,
-        Tags: tagList(tags),
+        Tags: toAwsTagList(tags),
       });
       const { InstanceProfile } = await iam.send(command, { abortSignal: signal });
-      return profileRefOf(requiredField(InstanceProfile, 'InstanceProfile'));
+      return profileRefOf(requireAwsResponseField(InstanceProfile, 'InstanceProfile'));
     },
 
     async complete(ref, plan, { signal }) {
@@ -216,7 +216,10 @@ export function instanceProfileHandler({
       const tagged = await pMap(
         profiles,
         async (profile) => {
-          const found = await get(requiredField(profile.InstanceProfileName, 'InstanceProfileName'), signal);
+          const found = await get(
+            requireAwsResponseField(profile.InstanceProfileName, 'InstanceProfileName'),
+            signal,
+          );
           return { profile, tags: tagsOf(found?.Tags) };
         },
         BOUNDED_CONCURRENCY,
@@ -229,7 +232,7 @@ export function instanceProfileHandler({
 }
 
 const profileRefOf = (profile: InstanceProfile) => ({
-  id: requiredField(profile.InstanceProfileId, 'InstanceProfileId'),
-  arn: requiredField(profile.Arn, 'Arn'),
-  profileName: requiredField(profile.InstanceProfileName, 'InstanceProfileName'),
+  id: requireAwsResponseField(profile.InstanceProfileId, 'InstanceProfileId'),
+  arn: requireAwsResponseField(profile.Arn, 'Arn'),
+  profileName: requireAwsResponseField(profile.InstanceProfileName, 'InstanceProfileName'),
 });

@@ -3,8 +3,8 @@ import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { bootTestResultSchema, type BootTestResult } from '../../domain/image/bake.ts';
 import { programExitText, lastOutputLines } from '../../domain/failures/exit-reason.ts';
-import { readStored } from '../../domain/store/formats.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { putObject, readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -18,7 +18,7 @@ export interface BakeResultInput {
   readonly consoleKey: string;
 }
 
-export const bakeMutations = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
+export const bakeMutations = (clients: Pick<WorkerAwsClients, 'ec2' | 's3'>) => ({
   /**
    * Reads the result of a builder or boot-test instance that has powered off. If the result is negative or missing,
    * saves the console output and fails with `MachineFailed`.
@@ -29,7 +29,7 @@ export const bakeMutations = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
       const { bucket, key, instanceId, consoleKey } = input;
       const signal = Context.current().cancellationSignal;
       const object = await readObject(clients.s3, { bucket, key }, signal);
-      const result = object && readStored(bootTestResultSchema, object.text, `result "${key}"`);
+      const result = object && parseStoredJsonText(bootTestResultSchema, object.text, `result "${key}"`);
       if (result?.ok) return result;
       const printed = await saveConsoleOutput(clients, instanceId, { bucket, key: consoleKey }, signal);
       throw new ZonewrightError('MachineFailed', failureText(instanceId, result, printed), {
@@ -58,7 +58,7 @@ const TAIL_BYTES = 2_048;
  * @returns the tail of the output
  */
 export async function saveConsoleOutput(
-  { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
+  { ec2, s3 }: Pick<WorkerAwsClients, 'ec2' | 's3'>,
   instanceId: string,
   store: S3ObjectLocation,
   signal: AbortSignal,

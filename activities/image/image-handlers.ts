@@ -19,13 +19,13 @@ import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import type { FoundResource } from '../cloud/aws/found.ts';
 import {
   describeDifferences,
   toFoundResource,
-  requiredField,
+  requireAwsResponseField,
   toLeftoverResource,
   ownerTagFilters,
   sweepScopeFilters,
@@ -44,13 +44,15 @@ const SOURCE_TAG = `${TAG_PREFIX}source-instance`;
  * Handler for AMIs. Image names are unique, so an image is also found by name if its tags differ.
  * Its snapshots have the same tags and survive deregistration, so they are searched for separately.
  */
-export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
+export const imageHandler = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const byName = [{ Name: 'name', Values: [plan.imageName] }];
     const lists = await Promise.all(
       [ownerTagFilters(owner), byName].map((Filters) => imagesOf(ec2, { Filters }, signal)),
     );
-    const images = new Map(lists.flat().map((image) => [requiredField(image.ImageId, 'ImageId'), image]));
+    const images = new Map(
+      lists.flat().map((image) => [requireAwsResponseField(image.ImageId, 'ImageId'), image]),
+    );
     const found = [...images.values()].map((image): FoundResource<Ref> =>
       toFoundResource(owner, image.Tags, refOf(image), {
         name: [image.Name, plan.imageName],
@@ -73,7 +75,7 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       TagSpecifications: tagSpecificationsFor(tags, 'image', 'snapshot'),
     });
     const { ImageId } = await ec2.send(command, { abortSignal: context.signal });
-    return { id: requiredField(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
+    return { id: requireAwsResponseField(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
   },
 
   /** Returns the image without snapshot ids. EC2 reports them late, and every attempt must return the same result. */
@@ -140,13 +142,13 @@ function orphansAmong(snapshots: readonly Snapshot[], images: readonly Image[]):
   if (images.some(({ State }) => State === 'pending')) return [];
   const used = new Set(images.flatMap((image) => refOf(image).snapshotIds));
   return snapshots
-    .map(({ SnapshotId }) => requiredField(SnapshotId, 'SnapshotId'))
+    .map(({ SnapshotId }) => requireAwsResponseField(SnapshotId, 'SnapshotId'))
     .filter((id) => !used.has(id))
     .map((id) => ({ id, snapshotIds: [id], imageName: '' }));
 }
 
 const refOf = (image: Image): Ref => ({
-  id: requiredField(image.ImageId, 'ImageId'),
+  id: requireAwsResponseField(image.ImageId, 'ImageId'),
   snapshotIds: (image.BlockDeviceMappings ?? []).flatMap(({ Ebs }) => Ebs?.SnapshotId ?? []),
   imageName: image.Name ?? '',
 });
@@ -154,7 +156,10 @@ const refOf = (image: Image): Ref => ({
 /** Handler for the tag that marks an image as verified. An image has only one such tag, so its id identifies it. */
 export const imageVerificationHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'image-verification'>, RefOf<'image-verification'>> => ({
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<
+  PlanOf<'image-verification'>,
+  RefOf<'image-verification'>
+> => ({
   async describe(plan, { signal }) {
     const command = new DescribeImagesCommand({ ImageIds: [plan.imageId] });
     const image = (await undefinedIfNotFound(ec2.send(command, { abortSignal: signal })))?.Images?.[0];

@@ -2,11 +2,11 @@ import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import { collectPages } from '../../domain/pagination.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
-import { requiredField } from '../cloud/aws/tags.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { requireAwsResponseField } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export const imageQueries = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
+export const imageQueries = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>) => ({
   /** Returns the account's newest image that was verified with this digest, or `undefined` if there is none. */
   'image.find': asActivity('find a verified image', async ({ digest }: { readonly digest: string }) => {
     const wanted = {
@@ -20,6 +20,6 @@ export const imageQueries = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
     const pages = paginateDescribeImages({ client: ec2 }, wanted, { abortSignal });
     const images = await collectPages(pages, (page) => page.Images);
     const [found] = images.toSorted((a, b) => (b.CreationDate ?? '').localeCompare(a.CreationDate ?? ''));
-    return found && { id: requiredField(found.ImageId, 'ImageId'), name: found.Name ?? '' };
+    return found && { id: requireAwsResponseField(found.ImageId, 'ImageId'), name: found.Name ?? '' };
   }),
 });

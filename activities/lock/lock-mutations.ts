@@ -1,9 +1,13 @@
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import { NotYet } from '../../domain/errors.ts';
-import { isAdoptZoneRequest, owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
-  fenceOf,
+  isAdoptZoneRequest,
+  temporalNamespaceOwningZone,
+  staleEpochReason,
+} from '../../domain/lock/epoch.ts';
+import {
+  fencingTokenOf,
   isLockHeld,
   holdsLock,
   isServiceLockRevoked,
@@ -15,11 +19,11 @@ import {
   type OperationLiveness,
 } from '../../domain/lock/leases.ts';
 import type { ReconcileLockInput, ReconcileLockResult } from '../../domain/lock/messages.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord, writeLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { staleOperationDetector, getNamespaceId } from './temporal-namespace.ts';
-import { getOperationLiveness, markAbandonedAsLost } from './operation-liveness.ts';
+import { getOperationLiveness, markOperationsLostIfWorkAbandoned } from './operation-liveness.ts';
 
 interface Settings {
   readonly bucket: string;
@@ -35,7 +39,7 @@ const ENDING = { everyMs: 100, attempts: 20 };
 
 /** Activities of the zone lock manager. The lock state is kept only in the zone store. */
 export const lockManagerMutations = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   temporal: Client,
   { bucket, pollMs, quietMs }: Settings,
 ) => {
@@ -72,11 +76,14 @@ export const lockManagerMutations = (
           const found = await currentLiveness(holders, present);
           awaitEnd(ending, found);
           const over = isLockHeld(holding) ? holders.filter(isServiceLockRevoked) : holders;
-          const lives = over.length === 0 ? found : await markAbandonedAsLost(temporal, over, found, quietMs);
+          const lives =
+            over.length === 0
+              ? found
+              : await markOperationsLostIfWorkAbandoned(temporal, over, found, quietMs);
           const updated = nextLockState(holding, present, { lives, quiet, at: new Date().toISOString() });
           if (updated === holding) return settledOf(holding, requests, lives, quietMs);
           const { namespace: _, ...withoutNamespace } = updated;
-          const kept = { ...updated, namespace: owningNamespace(holding, updated, namespace) };
+          const kept = { ...updated, namespace: temporalNamespaceOwningZone(holding, updated, namespace) };
           const written = last && !isLockHeld(updated) ? withoutNamespace : kept;
           stored = await writeLockRecord(s3, bucket, written, stored, signalOf());
         }
@@ -122,7 +129,7 @@ function settledOf(
   const over = holders.find(isServiceLockRevoked)?.over;
   const present = requests.filter(({ operation }) => lives.get(operation) === 'at work');
   return {
-    fence: fenceOf(holding),
+    fence: fencingTokenOf(holding),
     ...(first ? { heldBy: { workflowId: first.workflowId, type: first.type, since } } : {}),
     ...(turns.length > 0 ? { turns } : {}),
     holders: holders.length,
@@ -138,7 +145,7 @@ const managedElsewhere = (holding: LockState, requests: readonly LockRequest[]):
   const { holders, since } = holding;
   const [first] = holders;
   return {
-    fence: fenceOf(holding),
+    fence: fencingTokenOf(holding),
     ...(first ? { heldBy: { workflowId: first.workflowId, type: first.type, since } } : {}),
     holders: holders.length,
     admitted: [],

@@ -10,7 +10,7 @@ import {
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { sendHeartbeat } from '../runtime/heartbeat.ts';
@@ -21,7 +21,7 @@ const QUEUE_CHECK_POLLS = 10;
 
 /** Activities that an operation uses to talk to its zone's lock manager. */
 export const lockRequestMutations = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   temporal: Client,
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
 ) => ({
@@ -45,7 +45,7 @@ export const lockRequestMutations = (
 
 /** @throws {ZonewrightError} `Conflict` if the operation can never get the lock, regardless of who holds it */
 async function rejectStaleOperation(
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   temporal: Client,
   bucket: string,
   request: LockRequest,

@@ -57,7 +57,7 @@ const wasReset = ({ raw }: WorkflowExecutionDescription): boolean =>
   Boolean(raw.workflowExtendedInfo?.resetRunId);
 
 /** Marks operations as lost if they ended normally but abandoned an activity whose requests may still take effect. */
-export async function markAbandonedAsLost(
+export async function markOperationsLostIfWorkAbandoned(
   temporal: Client,
   holders: readonly LockHolder[],
   lives: ReadonlyMap<string, OperationLiveness>,

@@ -3,7 +3,7 @@ import type { Client } from '@temporalio/client';
 import { staleEpochReason } from '../../domain/lock/epoch.ts';
 import type { LockRequest, LockHolder, LockState, OperationLiveness } from '../../domain/lock/leases.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 
 /**
@@ -22,7 +22,11 @@ interface Closing {
 }
 
 /** Uses the zone store to detect finished operations that a Temporal restore or workflow reset has revived. */
-export const staleOperationDetector = ({ s3 }: Pick<Clients, 's3'>, temporal: Client, bucket: string) => {
+export const staleOperationDetector = (
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
+  temporal: Client,
+  bucket: string,
+) => {
   /** Returns when the operation wrote its final record, if it has. */
   const endOf = async (operation: string, abortSignal: AbortSignal): Promise<Date | undefined> => {
     const record = new HeadObjectCommand({ Bucket: bucket, Key: `${operationFolder(operation)}1.json` });

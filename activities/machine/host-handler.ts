@@ -2,7 +2,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { externalHostStoreKeys } from '../../domain/hosts.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
   attemptThatWroteObject,
   deletePrefixes,
@@ -21,7 +21,7 @@ import type { StoreSettings } from '../store/document-handler.ts';
  * serve a host only while its invitation exists.
  */
 export const externalHostHandler = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   { bucket }: StoreSettings,
 ): ResourceHandler<PlanOf<'host'>, RefOf<'host'>> => ({
   async describe({ zone, id, address }, { owner, signal }) {

@@ -20,16 +20,16 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
   cloudErrorCode,
   isDependencyNotReady,
   undefinedIfNotFound,
   ignoreNotFound,
 } from '../cloud/aws/errors.ts';
-import { readPlannedText } from '../cloud/store/plans.ts';
-import { requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
-import { attachVolume, ebsSettingsOf, launchBlockDevices } from '../cloud/aws/volumes.ts';
+import { readTextReferencedByPlan } from '../cloud/store/plans.ts';
+import { requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { attachVolume, ebsSettingsOf, blockDeviceMappingsForLaunch } from '../cloud/aws/volumes.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { retryWithinAttempt } from '../runtime/polling.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
@@ -45,7 +45,7 @@ const NOT_TERMINATED: Filter = {
 export function instanceHandler({
   ec2,
   s3,
-}: Pick<Clients, 'ec2' | 's3'>): ResourceHandler<Plan, RefOf<'instance'>> {
+}: Pick<WorkerAwsClients, 'ec2' | 's3'>): ResourceHandler<Plan, RefOf<'instance'>> {
   const list = async (request: DescribeInstancesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeInstances({ client: ec2 }, request, { abortSignal: signal });
     const reservations = await undefinedIfNotFound(collectPages(pages, (page) => page.Reservations));
@@ -65,12 +65,12 @@ export function instanceHandler({
     }),
 
     async create(plan, context) {
-      const userData = await readPlannedText(s3, plan.userData, context.signal);
-      const BlockDeviceMappings = await launchBlockDevices(ec2, plan, context.signal);
+      const userData = await readTextReferencedByPlan(s3, plan.userData, context.signal);
+      const BlockDeviceMappings = await blockDeviceMappingsForLaunch(ec2, plan, context.signal);
       const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
       const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
       const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES);
-      return refOf(requiredField(Instances[0], 'Instances'));
+      return refOf(requireAwsResponseField(Instances[0], 'Instances'));
     },
 
     /** Attaches the data volume and disables the source/destination check, because RunInstances can do neither. */
@@ -181,7 +181,7 @@ const comparedTo = (plan: Plan, instance: Instance) =>
 
 /** Builds the reference to an instance. Fields can be empty, because a terminating instance loses its interface. */
 const refOf = (instance: Instance): RefOf<'instance'> => ({
-  id: requiredField(instance.InstanceId, 'InstanceId'),
+  id: requireAwsResponseField(instance.InstanceId, 'InstanceId'),
   privateIp: instance.PrivateIpAddress ?? '',
   networkInterfaceId: instance.NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
   availabilityZone: instance.Placement?.AvailabilityZone ?? '',
@@ -193,7 +193,7 @@ const GONE = new Set(['shutting-down', 'terminated']);
 /** Handler that stops the instance named in the plan. It writes no owner tags. The undo starts the instance. */
 export const instanceStopHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
   async describe({ instanceId }, { signal }) {
     const state = await stateOf(ec2, instanceId, signal);
     return STOPPED_STATES.has(state)
@@ -240,7 +240,7 @@ type DataVolumePlan = PlanOf<'data-volume'>;
 
 export function dataVolumeHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<DataVolumePlan, RefOf<'data-volume'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<DataVolumePlan, RefOf<'data-volume'>> {
   const list = async (request: DescribeVolumesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeVolumes({ client: ec2 }, request, { abortSignal: signal });
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.Volumes))) ?? [];
@@ -252,7 +252,7 @@ export function dataVolumeHandler({
         (await list({ Filters }, signal)).filter(
           ({ Attachments = [] }) => !Attachments.some((one) => one.DeleteOnTermination === true),
         ),
-      refOf: ({ VolumeId }) => ({ id: requiredField(VolumeId, 'VolumeId') }),
+      refOf: ({ VolumeId }) => ({ id: requireAwsResponseField(VolumeId, 'VolumeId') }),
       compare: ({ Size, AvailabilityZone, Encrypted }, { volume, ...plan }: DataVolumePlan) => ({
         size: [Size, volume.sizeGib ?? Size],
         'availability zone': [AvailabilityZone, plan.availabilityZone],
@@ -269,7 +269,9 @@ export function dataVolumeHandler({
         ...ebsSettingsOf(encrypted, volume),
         TagSpecifications: tagSpecificationsFor(tags, 'volume'),
       });
-      return { id: requiredField((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
+      return {
+        id: requireAwsResponseField((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId'),
+      };
     },
 
     /** Deletes the volume. EC2 refuses while it is attached, so its instance must be terminated first. */

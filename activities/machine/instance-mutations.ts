@@ -1,9 +1,9 @@
 import { RebootInstancesCommand, StopInstancesCommand } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export const instanceMutations = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
+export const instanceMutations = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>) => ({
   /** Force-stops an instance that would not respond to a graceful shutdown. */
   'instance.switch-off': asActivity(
     'force-stop the instance',

@@ -11,24 +11,24 @@ import { isEqualJson } from '../../domain/hash.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
-import { capDownMachines } from '../../domain/zone/state/health.ts';
+import { truncateDownMachineList } from '../../domain/zone/state/health.ts';
 import { machineNames, manifestKey, resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
 import {
-  directorsOf,
+  directorsInZoneManifest,
   unhealthyInstanceKeys,
   NO_INSTANCE_STATE,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
-import { readWatchSettings } from '../cloud/store/schedules.ts';
+import { readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';
 
-export interface MachineWatchInput {
+export interface MachineStatusPollInput {
   readonly bucket: string;
   readonly zone: string;
   /** Ids of the instances that the caller knows to be down, or to fail EC2 status checks (those are marked `?`). */
@@ -48,11 +48,11 @@ const HEARTBEAT_MS = 80_000;
 const UP: readonly unknown[] = ['pending', 'running'];
 
 export const machineQueries = (
-  { s3, ec2 }: Pick<Clients, 's3' | 'ec2'>,
+  { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
   const checkMachines = async (
-    { bucket, zone }: MachineWatchInput,
+    { bucket, zone }: MachineStatusPollInput,
     abortSignal: AbortSignal,
   ): Promise<MachineStates> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
@@ -80,19 +80,19 @@ export const machineQueries = (
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
       machines: machines.length,
-      off: capDownMachines(observed.filter(({ state }) => !UP.includes(state))),
+      off: truncateDownMachineList(observed.filter(({ state }) => !UP.includes(state))),
       names: Object.fromEntries(machines.map(({ instanceId, machine }) => [instanceId, machine])),
-      directors: directorsOf(manifest),
-      impaired: capDownMachines((await impairedOf(ec2, running, abortSignal)).toSorted()),
+      directors: directorsInZoneManifest(manifest),
+      impaired: truncateDownMachineList((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };
   };
   /**
    * True if the zone store still has the approval that this ZoneWatch workflow started with. A Temporal database
    * restored from a backup can contain a ZoneWatch that a user has since stopped or changed.
    */
-  const isApproved = async ({ bucket, zone, approval }: MachineWatchInput, signal: AbortSignal) => {
+  const isApproved = async ({ bucket, zone, approval }: MachineStatusPollInput, signal: AbortSignal) => {
     if (approval === undefined) return true;
-    const kept = await readWatchSettings(s3, bucket, zone, signal);
+    const kept = await readZoneWatchSettings(s3, bucket, zone, signal);
     return kept !== undefined && isEqualJson(pickAutoReplaceApproval(kept), approval);
   };
   return {
@@ -114,7 +114,7 @@ export const machineQueries = (
      */
     'machines.watch': asActivity(
       'watch the machines',
-      async (input: MachineWatchInput): Promise<MachineStates> => {
+      async (input: MachineStatusPollInput): Promise<MachineStates> => {
         const signal = Context.current().cancellationSignal;
         const known = input.known.toSorted().join();
         let names: string | undefined;
@@ -168,33 +168,38 @@ async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: 
   return new Map(found.map((one) => [one.InstanceId, one.State?.Name]));
 }
 
-export interface InstanceStateWait {
+export interface WaitForInstanceStateInput {
   readonly instanceId: string;
   readonly until: 'running' | 'stopped' | 'terminated';
 }
 
 export const instanceQueries = (
-  { ec2 }: Pick<Clients, 'ec2'>,
+  { ec2 }: Pick<WorkerAwsClients, 'ec2'>,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => ({
   /** Waits until the instance reaches a state. Fails with `MachineFailed` if it is terminated instead. */
-  'instance.state': asActivity('wait for instance', async ({ instanceId, until }: InstanceStateWait) => {
-    const abortSignal = Context.current().cancellationSignal;
-    const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
-    const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal }));
-    const instance = answer?.Reservations?.[0]?.Instances?.[0];
-    const state = instance?.State?.Name ?? (until === 'terminated' ? 'terminated' : 'not visible yet');
-    const { Code: code = '', Message: reason = '' } = instance?.StateReason ?? {};
-    if (state === until) return { state, code, reason };
-    if (state === 'terminated' || state === 'shutting-down') {
-      throw new ZonewrightError(
-        'MachineFailed',
-        `Cannot wait until instance "${instanceId}" is ${until}: it is ${state}: ${code} ${reason}`.trim(),
-        { details: { instanceId, state, code } },
-      );
-    }
-    throw new NotYet(`waiting until instance "${instanceId}" is ${until}: it is ${state}`, pollMs, { state });
-  }),
+  'instance.state': asActivity(
+    'wait for instance',
+    async ({ instanceId, until }: WaitForInstanceStateInput) => {
+      const abortSignal = Context.current().cancellationSignal;
+      const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
+      const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal }));
+      const instance = answer?.Reservations?.[0]?.Instances?.[0];
+      const state = instance?.State?.Name ?? (until === 'terminated' ? 'terminated' : 'not visible yet');
+      const { Code: code = '', Message: reason = '' } = instance?.StateReason ?? {};
+      if (state === until) return { state, code, reason };
+      if (state === 'terminated' || state === 'shutting-down') {
+        throw new ZonewrightError(
+          'MachineFailed',
+          `Cannot wait until instance "${instanceId}" is ${until}: it is ${state}: ${code} ${reason}`.trim(),
+          { details: { instanceId, state, code } },
+        );
+      }
+      throw new NotYet(`waiting until instance "${instanceId}" is ${until}: it is ${state}`, pollMs, {
+        state,
+      });
+    },
+  ),
 
   /** Returns the instance's current state. An instance unknown to EC2 is `terminated`. */
   'instance.look': asActivity(

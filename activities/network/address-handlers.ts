@@ -11,18 +11,18 @@ import {
 } from '@aws-sdk/client-ec2';
 import { collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { describeDifferences, requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { describeDifferences, requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 export function elasticIpHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>> {
   const refOf = (address: { AllocationId?: string | undefined; PublicIp?: string | undefined }) => ({
-    id: requiredField(address.AllocationId, 'AllocationId'),
-    publicIp: requiredField(address.PublicIp, 'PublicIp'),
+    id: requireAwsResponseField(address.AllocationId, 'AllocationId'),
+    publicIp: requireAwsResponseField(address.PublicIp, 'PublicIp'),
   });
   return {
     ...tagLookupMethods<Address, PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>>({
@@ -51,7 +51,7 @@ export function elasticIpHandler({
 /** Handler for Elastic IP associations. An address has at most one, so the allocation id identifies it. */
 export const elasticIpAssociationHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<
   PlanOf<'elastic-ip-association'>,
   RefOf<'elastic-ip-association'>
 > => ({
@@ -74,7 +74,7 @@ export const elasticIpAssociationHandler = ({
       AllowReassociation: false,
     });
     const { AssociationId } = await ec2.send(command, { abortSignal: signal });
-    return { id: requiredField(AssociationId, 'AssociationId') };
+    return { id: requireAwsResponseField(AssociationId, 'AssociationId') };
   },
 
   async remove(ref, _plan, { signal }) {
@@ -89,7 +89,7 @@ type Plan = PlanOf<'network-interface'>;
 
 export const networkInterfaceHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-interface'>> => ({
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-interface'>> => ({
   ...tagLookupMethods({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal });
@@ -99,7 +99,9 @@ export const networkInterfaceHandler = ({
         .filter(({ Attachment }) => Attachment?.DeleteOnTermination !== true)
         .map(({ TagSet, ...one }) => ({ ...one, Tags: TagSet }));
     },
-    refOf: ({ NetworkInterfaceId }) => ({ id: requiredField(NetworkInterfaceId, 'NetworkInterfaceId') }),
+    refOf: ({ NetworkInterfaceId }) => ({
+      id: requireAwsResponseField(NetworkInterfaceId, 'NetworkInterfaceId'),
+    }),
     compare: ({ SubnetId, PrivateIpAddress, Groups = [] }, plan: Plan) => ({
       subnet: [SubnetId, plan.subnetId],
       address: [PrivateIpAddress, plan.privateIp],
@@ -119,7 +121,7 @@ export const networkInterfaceHandler = ({
       TagSpecifications: tagSpecificationsFor(tags, 'network-interface'),
     });
     const { NetworkInterface } = await ec2.send(command, { abortSignal: signal });
-    return { id: requiredField(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
+    return { id: requireAwsResponseField(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
   },
 
   /** Deletes the network interface. EC2 refuses while it is attached, so its instance must be terminated first. */

@@ -13,18 +13,18 @@ import {
   listTargetGroups,
   LoadBalancerPorts,
   loadBalancerNameOf,
-  activeTargetsOf,
+  nonDrainingTargetAddresses,
   type LoadBalancerPort,
 } from '../cloud/aws/load-balancer-ports.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import {
   toFoundResource,
-  requiredField,
+  requireAwsResponseField,
   isInSweepScope,
   missingComponentsField,
   toLeftoverResource,
-  tagList,
+  toAwsTagList,
   tagsOf,
 } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
@@ -36,7 +36,7 @@ type Ref = RefOf<'load-balancer'>;
  * Handler for a network load balancer with its listeners and target groups. The load balancer is created first and
  * deleted last, so every target group can be found through it.
  */
-export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHandler<Plan, Ref> => ({
+export const loadBalancerHandler = ({ elb }: Pick<WorkerAwsClients, 'elb'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const [balancer] = await list(elb, signal, plan.name);
     const tags = balancer && (await tagsAt(elb, refOf(balancer), signal));
@@ -61,12 +61,12 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       Name: plan.name,
       Type: 'network',
       Scheme: 'internet-facing',
-      Tags: tagList(tags),
+      Tags: toAwsTagList(tags),
       Subnets: plan.subnetIds,
       SecurityGroups: [plan.securityGroupId],
     });
     const { LoadBalancers = [] } = await elb.send(command, { abortSignal: signal });
-    return refOf(requiredField(LoadBalancers[0], 'LoadBalancers'));
+    return refOf(requireAwsResponseField(LoadBalancers[0], 'LoadBalancers'));
   },
 
   async complete(ref, plan, { tags, signal }) {
@@ -129,7 +129,7 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
 });
 
 async function list(
-  client: Clients['elb'],
+  client: WorkerAwsClients['elb'],
   abortSignal: AbortSignal,
   name?: string,
 ): Promise<LoadBalancer[]> {
@@ -140,7 +140,7 @@ async function list(
 }
 
 /** Returns the tags of a load balancer or target group, or `undefined` if it has been deleted in the meantime. */
-async function tagsAt(elb: Clients['elb'], { id }: Ref, abortSignal: AbortSignal) {
+async function tagsAt(elb: WorkerAwsClients['elb'], { id }: Ref, abortSignal: AbortSignal) {
   const answer = await undefinedIfNotFound(
     elb.send(new DescribeTagsCommand({ ResourceArns: [id] }), { abortSignal }),
   );
@@ -152,12 +152,12 @@ const lacks = ({ ports, targets }: Plan, all: readonly LoadBalancerPort[]): stri
     const existing = all.find((one) => one.port === port);
     if (existing?.listener === undefined) return [`port ${port}`];
     return targets
-      .filter((one) => !activeTargetsOf(existing).includes(one))
+      .filter((one) => !nonDrainingTargetAddresses(existing).includes(one))
       .map((one) => `target ${one}:${port}`);
   });
 
 const refOf = ({ LoadBalancerArn, DNSName = '', CanonicalHostedZoneId = '' }: LoadBalancer): Ref => ({
-  id: requiredField(LoadBalancerArn, 'LoadBalancerArn'),
+  id: requireAwsResponseField(LoadBalancerArn, 'LoadBalancerArn'),
   dnsName: DNSName.toLowerCase(),
   hostedZoneId: CanonicalHostedZoneId,
 });

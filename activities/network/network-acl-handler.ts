@@ -13,9 +13,9 @@ import {
 import { NotYet } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
@@ -24,10 +24,10 @@ type Plan = PlanOf<'network-acl'>;
 /** Handler for network ACLs. A subnet always has one ACL, so subnets move from the VPC's default ACL and back. */
 export const networkAclHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-acl'>> => ({
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-acl'>> => ({
   ...tagLookupMethods({
     list: (Filters, signal) => list(ec2, { Filters }, signal),
-    refOf: ({ NetworkAclId }) => ({ id: requiredField(NetworkAclId, 'NetworkAclId') }),
+    refOf: ({ NetworkAclId }) => ({ id: requireAwsResponseField(NetworkAclId, 'NetworkAclId') }),
     compare: (acl, plan: Plan) => ({
       VPC: [acl.VpcId, plan.vpcId],
       'unplanned entries': [subtract(entriesOf(acl), planned(plan)).map(textOf), []],
@@ -44,7 +44,7 @@ export const networkAclHandler = ({
       TagSpecifications: tagSpecificationsFor(tags, 'network-acl'),
     });
     const { NetworkAcl: created } = await ec2.send(command, { abortSignal: signal });
-    return { id: requiredField(created?.NetworkAclId, 'NetworkAclId') };
+    return { id: requireAwsResponseField(created?.NetworkAclId, 'NetworkAclId') };
   },
 
   /** Adds the entries before associating subnets, because an empty ACL blocks all traffic. */
@@ -68,11 +68,16 @@ export const networkAclHandler = ({
   async remove(ref, _plan, { signal }) {
     const [own] = await list(ec2, { NetworkAclIds: [ref.id] }, signal);
     if (own?.Associations?.length) {
-      const defaultAcl = (await list(ec2, inVpc(requiredField(own.VpcId, 'VpcId')), signal)).find(
+      const defaultAcl = (await list(ec2, inVpc(requireAwsResponseField(own.VpcId, 'VpcId')), signal)).find(
         ({ IsDefault }) => IsDefault,
       );
       await ignoreNotFound(
-        move(ec2, own.Associations, requiredField(defaultAcl?.NetworkAclId, 'NetworkAclId'), signal),
+        move(
+          ec2,
+          own.Associations,
+          requireAwsResponseField(defaultAcl?.NetworkAclId, 'NetworkAclId'),
+          signal,
+        ),
       );
     }
     await ignoreNotFound(

@@ -19,17 +19,17 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { describeDifferences, requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { describeDifferences, requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
-import { cachedRead } from '../runtime/handler-context.ts';
+import { readWithDriftCheckCache } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Handler for route tables. `complete` associates the subnets, with one call each. */
 export function routeTableHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'route-table'>, RefOf<'route-table'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'route-table'>, RefOf<'route-table'>> {
   const list = async (request: { Filters?: Filter[]; RouteTableIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeRouteTables({ client: ec2 }, request, { abortSignal: signal });
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.RouteTables))) ?? [];
@@ -37,7 +37,7 @@ export function routeTableHandler({
   return {
     ...tagLookupMethods({
       list: (Filters, signal) => list({ Filters }, signal),
-      refOf: ({ RouteTableId }) => ({ id: requiredField(RouteTableId, 'RouteTableId') }),
+      refOf: ({ RouteTableId }) => ({ id: requireAwsResponseField(RouteTableId, 'RouteTableId') }),
       compare: (table, plan: PlanOf<'route-table'>) => ({
         VPC: [table.VpcId, plan.vpcId],
         'unplanned subnets': [subnetsOf(table).filter((id) => !plan.subnetIds.includes(id)), []],
@@ -52,7 +52,7 @@ export function routeTableHandler({
         TagSpecifications: tagSpecificationsFor(tags, 'route-table'),
       });
       const { RouteTable } = await ec2.send(command, { abortSignal: signal });
-      return { id: requiredField(RouteTable?.RouteTableId, 'RouteTableId') };
+      return { id: requireAwsResponseField(RouteTable?.RouteTableId, 'RouteTableId') };
     },
 
     async complete(ref, plan, { signal }) {
@@ -84,7 +84,9 @@ const subnetsOf = (table: RouteTable): string[] =>
 type Plan = PlanOf<'route'>;
 
 /** Handler for routes. A route is identified by its table and destination. */
-export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'route'>> => ({
+export const routeHandler = ({
+  ec2,
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<Plan, RefOf<'route'>> => ({
   async describe(plan, context) {
     // A table can have a thousand routes, so filter to fetch it only if it contains this one.
     const only = { Filters: [{ Name: 'route.destination-cidr-block', Values: [plan.destination] }] };
@@ -92,7 +94,7 @@ export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       RouteTableIds: [plan.routeTableId],
       ...(context.survey ? {} : only),
     });
-    const answer = await cachedRead(context, plan.routeTableId, () =>
+    const answer = await readWithDriftCheckCache(context, plan.routeTableId, () =>
       undefinedIfNotFound(ec2.send(command, { abortSignal: context.signal })),
     );
     const routes = answer?.RouteTables?.[0]?.Routes ?? [];
@@ -140,7 +142,7 @@ const NOT_DELETED: Filter = { Name: 'state', Values: ['pending', 'available', 'f
 
 export function natGatewayHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'nat-gateway'>, RefOf<'nat-gateway'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'nat-gateway'>, RefOf<'nat-gateway'>> {
   const list = async (request: { Filter?: Filter[]; NatGatewayIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeNatGateways({ client: ec2 }, request, { abortSignal: signal });
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.NatGateways))) ?? [];
@@ -148,7 +150,7 @@ export function natGatewayHandler({
   return {
     ...tagLookupMethods({
       list: (filters, signal) => list({ Filter: [...filters, NOT_DELETED] }, signal),
-      refOf: ({ NatGatewayId }) => ({ id: requiredField(NatGatewayId, 'NatGatewayId') }),
+      refOf: ({ NatGatewayId }) => ({ id: requireAwsResponseField(NatGatewayId, 'NatGatewayId') }),
       compare: (gateway, plan: PlanOf<'nat-gateway'>) => ({
         subnet: [gateway.SubnetId, plan.subnetId],
         'Elastic IP': [allocationOf(gateway) ?? plan.allocationId, plan.allocationId],
@@ -165,7 +167,7 @@ export function natGatewayHandler({
         TagSpecifications: tagSpecificationsFor(tags, 'natgateway'),
       });
       const { NatGateway } = await ec2.send(command, { abortSignal: signal });
-      return { id: requiredField(NatGateway?.NatGatewayId, 'NatGatewayId') };
+      return { id: requireAwsResponseField(NatGateway?.NatGatewayId, 'NatGatewayId') };
     },
 
     async remove(ref, _plan, { signal }) {

@@ -10,7 +10,7 @@ import { collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
 import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import {
   authorizeRules,
@@ -20,14 +20,14 @@ import {
   securityGroupRulesOf,
   type SecurityGroupRule,
 } from '../cloud/aws/security-rules.ts';
-import { requiredField, missingComponentsField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { requireAwsResponseField, missingComponentsField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Handler for security groups. Names are unique per VPC, so a group is also found by name if its tags differ. */
 export function securityGroupHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'security-group'>, RefOf<'security-group'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'security-group'>, RefOf<'security-group'>> {
   const list = async (request: { Filters?: Filter[]; GroupIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeSecurityGroups({ client: ec2 }, request, { abortSignal: signal });
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.SecurityGroups))) ?? [];
@@ -39,7 +39,7 @@ export function securityGroupHandler({
         { Name: 'vpc-id', Values: [vpcId] },
         { Name: 'group-name', Values: [groupName] },
       ],
-      refOf: ({ GroupId }) => ({ id: requiredField(GroupId, 'GroupId') }),
+      refOf: ({ GroupId }) => ({ id: requireAwsResponseField(GroupId, 'GroupId') }),
       compare: (group, plan: PlanOf<'security-group'>) => ({
         VPC: [group.VpcId, plan.vpcId],
         name: [group.GroupName, plan.groupName],
@@ -55,7 +55,7 @@ export function securityGroupHandler({
         TagSpecifications: tagSpecificationsFor(tags, 'security-group'),
       });
       const { GroupId } = await ec2.send(command, { abortSignal: signal });
-      return { id: requiredField(GroupId, 'GroupId') };
+      return { id: requireAwsResponseField(GroupId, 'GroupId') };
     },
 
     /** Revokes the allow-all egress rule that EC2 adds to a new group, so only the planned rules apply. */
@@ -93,7 +93,7 @@ type Plan = PlanOf<'security-group-rules'>;
 /** Handler for all rules of one security group. If the group has an unplanned rule, its rules count as not ours. */
 export function securityGroupRulesHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'security-group-rules'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<Plan, RefOf<'security-group-rules'>> {
   const currentRules = async (groupId: string, signal: AbortSignal): Promise<SecurityGroupRule[]> => {
     const command = new DescribeSecurityGroupsCommand({ GroupIds: [groupId] });
     const group = (await undefinedIfNotFound(ec2.send(command, { abortSignal: signal })))

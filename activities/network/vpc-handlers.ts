@@ -23,17 +23,19 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
+export const vpcHandler = ({
+  ec2,
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
   ...tagLookupMethods({
     list: (Filters, abortSignal) =>
       collectPages(paginateDescribeVpcs({ client: ec2 }, { Filters }, { abortSignal }), (page) => page.Vpcs),
-    refOf: ({ VpcId }) => ({ id: requiredField(VpcId, 'VpcId') }),
+    refOf: ({ VpcId }) => ({ id: requireAwsResponseField(VpcId, 'VpcId') }),
     compare: ({ CidrBlock }, plan: PlanOf<'vpc'>) => ({ cidr: [CidrBlock, plan.cidr] }),
   }),
 
@@ -43,7 +45,7 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
       TagSpecifications: tagSpecificationsFor(tags, 'vpc'),
     });
     const { Vpc } = await ec2.send(command, { abortSignal: signal });
-    return { id: requiredField(Vpc?.VpcId, 'VpcId') };
+    return { id: requireAwsResponseField(Vpc?.VpcId, 'VpcId') };
   },
 
   /** Enables DNS hostnames, which takes a separate call. DNS resolution is enabled by default. */
@@ -62,14 +64,14 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
 
 export const subnetHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
   ...tagLookupMethods({
     list: (Filters, abortSignal) =>
       collectPages(
         paginateDescribeSubnets({ client: ec2 }, { Filters }, { abortSignal }),
         (page) => page.Subnets,
       ),
-    refOf: ({ SubnetId }) => ({ id: requiredField(SubnetId, 'SubnetId') }),
+    refOf: ({ SubnetId }) => ({ id: requireAwsResponseField(SubnetId, 'SubnetId') }),
     compare: (subnet, plan: PlanOf<'subnet'>) => ({
       VPC: [subnet.VpcId, plan.vpcId],
       cidr: [subnet.CidrBlock, plan.cidr],
@@ -85,7 +87,7 @@ export const subnetHandler = ({
       TagSpecifications: tagSpecificationsFor(tags, 'subnet'),
     });
     const { Subnet } = await ec2.send(command, { abortSignal: signal });
-    return { id: requiredField(Subnet?.SubnetId, 'SubnetId') };
+    return { id: requireAwsResponseField(Subnet?.SubnetId, 'SubnetId') };
   },
 
   async complete(ref, { reserved }, { signal: abortSignal }) {
@@ -113,7 +115,7 @@ export const subnetHandler = ({
 /** Handler for internet gateways. EC2 creates them detached; `complete` attaches the gateway to its VPC. */
 export function internetGatewayHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'internet-gateway'>, RefOf<'internet-gateway'>> {
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'internet-gateway'>, RefOf<'internet-gateway'>> {
   const list = async (
     request: { Filters?: Filter[]; InternetGatewayIds?: string[] },
     signal: AbortSignal,
@@ -124,7 +126,9 @@ export function internetGatewayHandler({
   return {
     ...tagLookupMethods({
       list: (Filters, signal) => list({ Filters }, signal),
-      refOf: ({ InternetGatewayId }) => ({ id: requiredField(InternetGatewayId, 'InternetGatewayId') }),
+      refOf: ({ InternetGatewayId }) => ({
+        id: requireAwsResponseField(InternetGatewayId, 'InternetGatewayId'),
+      }),
       compare: (gateway, plan: PlanOf<'internet-gateway'>) => ({
         VPC: [vpcOf(gateway) ?? plan.vpcId, plan.vpcId],
       }),
@@ -136,7 +140,7 @@ export function internetGatewayHandler({
         TagSpecifications: tagSpecificationsFor(tags, 'internet-gateway'),
       });
       const { InternetGateway } = await ec2.send(command, { abortSignal: signal });
-      return { id: requiredField(InternetGateway?.InternetGatewayId, 'InternetGatewayId') };
+      return { id: requireAwsResponseField(InternetGateway?.InternetGatewayId, 'InternetGatewayId') };
     },
 
     async complete(ref, plan, { signal }) {
@@ -167,14 +171,14 @@ const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.
 
 export const s3EndpointHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
+}: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
   ...tagLookupMethods({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeVpcEndpoints({ client: ec2 }, { Filters }, { abortSignal });
       const endpoints = await collectPages(pages, ({ VpcEndpoints }) => VpcEndpoints);
       return endpoints.filter(({ State = '' }) => State.toLowerCase() !== 'deleted');
     },
-    refOf: ({ VpcEndpointId }) => ({ id: requiredField(VpcEndpointId, 'VpcEndpointId') }),
+    refOf: ({ VpcEndpointId }) => ({ id: requireAwsResponseField(VpcEndpointId, 'VpcEndpointId') }),
     compare: ({ VpcId, ServiceName, RouteTableIds = [] }, plan: PlanOf<'s3-endpoint'>) => ({
       VPC: [VpcId, plan.vpcId],
       service: [ServiceName, serviceOf(plan)],
@@ -193,7 +197,7 @@ export const s3EndpointHandler = ({
       TagSpecifications: tagSpecificationsFor(tags, 'vpc-endpoint'),
     });
     const { VpcEndpoint } = await ec2.send(command, { abortSignal: signal });
-    return { id: requiredField(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
+    return { id: requireAwsResponseField(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
   },
 
   /** Deletes the VPC endpoint. EC2 reports a failure in the response's `Unsuccessful` list, not as an error. */

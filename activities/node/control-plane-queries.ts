@@ -3,7 +3,11 @@ import type { V1Lease } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import { connectKubernetes, getApiServerPath, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import {
+  connectKubernetes,
+  sendApiServerGetRequest,
+  type KubernetesAccess,
+} from '../cloud/kubernetes/client.ts';
 import { instanceIdOfNode, nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
 
@@ -31,7 +35,7 @@ export const controlPlaneQueries = (access: KubernetesAccess) => ({
    */
   'apiserver.ready': asActivity('check the API server', async ({ address }: ApiServerCheck) => {
     const server = address === undefined ? access.server : `https://${address}:6443`;
-    const { status, body } = await getApiServerPath(
+    const { status, body } = await sendApiServerGetRequest(
       { ...access, server },
       '/readyz?verbose',
       Context.current().cancellationSignal,
@@ -54,7 +58,7 @@ export const controlPlaneQueries = (access: KubernetesAccess) => ({
         ['kube-controller-manager', 'kube-scheduler'].map(async (name) => {
           const read = () =>
             undefinedIf404(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
-          return { name, holder: await findLiveLeader(read) };
+          return { name, holder: await findLiveKubernetesLeaseHolder(read) };
         }),
       );
       // The holder identity starts with the leader's hostname, which starts with its instance id.
@@ -98,7 +102,9 @@ const holderOf = (lease: V1Lease | undefined): string | undefined => lease?.spec
  * Returns the live holder of a Kubernetes lease, or `undefined` if there is none. The renew time comes from another
  * machine's clock, so if it is far from ours, this waits for the next renewal, which may come from a new leader.
  */
-export async function findLiveLeader(read: () => Promise<V1Lease | undefined>): Promise<string | undefined> {
+export async function findLiveKubernetesLeaseHolder(
+  read: () => Promise<V1Lease | undefined>,
+): Promise<string | undefined> {
   const lease = await read();
   if (renewedAt(lease) === 0) return undefined;
   if (Math.abs(Date.now() - renewedAt(lease)) < FRESH_MS) return holderOf(lease);

@@ -10,29 +10,38 @@ import {
   type DisruptionBudgetView,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import {
-  blockedPodsKey,
+  blockedPodsFingerprint,
   blockedPodsText,
-  terminationDeadline,
-  stuckTerminating,
+  podTerminationDeadline,
+  blockerIfStuckTerminating,
   planDeregistrations,
   type BlockedPod,
 } from '../../domain/zone/kubernetes/drain.ts';
 import {
-  createdAfterCordon,
+  wasPodCreatedAfterCordon,
   isPodFinished,
   needsEviction,
   type PodView,
 } from '../../domain/zone/kubernetes/pods.ts';
-import { kubernetesStatus, kubernetesErrorReason, retryAfterMs } from '../cloud/kubernetes/errors.ts';
+import {
+  httpStatusOfKubernetesError,
+  kubernetesErrorReason,
+  retryAfterMs,
+} from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes } from '../cloud/kubernetes/client.ts';
-import { readNodeOfInstance, nodeUid, nodeNotReadyReason, type NodePlan } from '../cloud/kubernetes/nodes.ts';
+import {
+  readNodeOfInstance,
+  nodeUid,
+  nodeNotReadyReason,
+  type PlannedNodeIdentity,
+} from '../cloud/kubernetes/nodes.ts';
 import {
   annotatePod,
   listDisruptionBudgets,
   listServicePods,
   podNameOf,
   listPodsOnNode,
-  podView,
+  summarizePod,
   UNROUTED_ANNOTATION,
   setPodDeregistered,
   type KubernetesApis,
@@ -44,7 +53,7 @@ import { checkDrainProgress } from '../service/draining.ts';
 import type { ServiceRouting } from '../service/routing.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
 
-export interface DrainInput extends NodePlan, EvictionOptions {
+export interface DrainInput extends PlannedNodeIdentity, EvictionOptions {
   /** UID of the Node object when the operation first read it. */
   readonly uid: string;
   /** When the node was cordoned, ISO 8601. */
@@ -80,7 +89,7 @@ const isDue = (): boolean => activityAgeMs() >= REPORT_INTERVAL_MS;
  */
 function requireUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod[]): void {
   const volumes = staying
-    .filter((pod) => !isPodFinished(podView(pod)))
+    .filter((pod) => !isPodFinished(summarizePod(pod)))
     .flatMap(({ spec }) => spec?.volumes ?? []);
   const used = status?.volumesInUse ?? [];
   if (used.length === 0 || volumes.some((one) => one.persistentVolumeClaim ?? one.ephemeral)) return;
@@ -102,8 +111,8 @@ export const drainMutations = (access: ServicesAccess) => ({
     const ready = nodeNotReadyReason(node) === undefined;
     const all = await listPodsOnNode(connectKubernetes(access.kubernetes, signal), drain.node);
     const pods = all.filter((pod) => {
-      const view = podView(pod);
-      return needsEviction(view) && !createdAfterCordon(view, drain.cordonedAt);
+      const view = summarizePod(pod);
+      return needsEviction(view) && !wasPodCreatedAfterCordon(view, drain.cordonedAt);
     });
     if (pods.length === 0) {
       // The caller omits `known` once the drain has timed out.
@@ -117,7 +126,7 @@ export const drainMutations = (access: ServicesAccess) => ({
       .toSorted()
       .at(-1);
     const { known } = drain;
-    const hasChanged = known === undefined || (blockedPodsKey(blocked) !== known.blocked && isDue());
+    const hasChanged = known === undefined || (blockedPodsFingerprint(blocked) !== known.blocked && isDue());
     if (hasChanged || ready !== known.ready)
       return { state: 'left', ready, blocked, ...(until === undefined ? {} : { until }) };
     const why = [
@@ -168,7 +177,7 @@ export async function advanceEvictions(
   const deregister = await prepareDeregistration(cluster, access, pods, budgets, options);
   return Promise.all(
     pods.map(async (pod) => {
-      const view = podView(pod);
+      const view = summarizePod(pod);
       try {
         if (view.endsBy !== undefined) return terminatingStatus(view, view.endsBy);
         return (await deregister(pod, view)) ?? (await evict(cluster, pod, options));
@@ -181,8 +190,8 @@ export async function advanceEvictions(
 }
 
 function terminatingStatus(view: PodView, endsBy: string): EvictionStatus {
-  const blocked = stuckTerminating(view, temporalNow());
-  return blocked === undefined ? { until: terminationDeadline(endsBy) } : { blocked };
+  const blocked = blockerIfStuckTerminating(view, temporalNow());
+  return blocked === undefined ? { until: podTerminationDeadline(endsBy) } : { blocked };
 }
 
 /** Evicts or deletes a pod, with its normal grace period. */
@@ -200,7 +209,7 @@ async function evict(
     await core.createNamespacedPodEviction({ name, namespace, body });
   }
   const graceMs = (pod.spec?.terminationGracePeriodSeconds ?? 30) * 1_000;
-  return { until: terminationDeadline(new Date(Date.now() + graceMs).toISOString()) };
+  return { until: podTerminationDeadline(new Date(Date.now() + graceMs).toISOString()) };
 }
 
 /** Converts a failed eviction to a blocked status. It is always retried, since budgets and webhooks can change. */
@@ -209,10 +218,10 @@ function refusedStatus(
   budgets: readonly DisruptionBudgetView[],
   error: unknown,
 ): EvictionStatus {
-  if (kubernetesStatus(error) === 404) return {};
+  if (httpStatusOfKubernetesError(error) === 404) return {};
   // The API server does not name the budgets if several match, and version 1.34 does not report a failed budget sync.
   const own = budgetsMatchingPod(view, budgets);
-  const hasFailedSync = kubernetesStatus(error) === 429 && own[0]?.failure !== undefined;
+  const hasFailedSync = httpStatusOfKubernetesError(error) === 429 && own[0]?.failure !== undefined;
   const because = own.length > 1 || hasFailedSync ? evictionRefusal(view, budgets) : undefined;
   const blocked = {
     pod: view.pod,
@@ -234,9 +243,9 @@ async function prepareDeregistration(
   { operation, skipBudgets }: EvictionOptions,
 ): Promise<(pod: V1Pod, view: PodView) => Promise<EvictionStatus | undefined>> {
   const registered = pods
-    .map(podView)
+    .map(summarizePod)
     .filter(({ service, withdrawn, endsBy }) => service !== undefined && !withdrawn && endsBy === undefined);
-  const instances = registered.length === 0 ? [] : (await listServicePods(cluster)).map(podView);
+  const instances = registered.length === 0 ? [] : (await listServicePods(cluster)).map(summarizePod);
   const steps = planDeregistrations(registered, instances, budgets, skipBudgets === true);
   const routings = new Map<string, Promise<ServiceRouting>>();
   const readOnce = (service: string): Promise<ServiceRouting> => {
@@ -277,5 +286,5 @@ async function drainStatus(
 }
 
 const blockedByRouters = (pod: V1Pod, because: string): EvictionStatus => ({
-  blocked: { pod: podView(pod).pod, by: 'routers', because },
+  blocked: { pod: summarizePod(pod).pod, by: 'routers', because },
 });

@@ -10,7 +10,7 @@ import { nodeAcceptsPods, NO_PODS_LABEL } from '../../domain/zone/spec/node-labe
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
-  toFoundNode,
+  describeExistingNode,
   instanceIdOfNode,
   nodeLabelValues,
   patchNode,
@@ -37,7 +37,7 @@ export const nodeHandler = (
 ): ResourceHandler<Plan, RefOf<'node'>> => ({
   async describe(plan, { signal }) {
     const node = await readNode(access, plan.node, signal);
-    return node ? [toFoundNode(node, plan)] : [];
+    return node ? [describeExistingNode(node, plan)] : [];
   },
 
   async create(plan, { signal }) {
@@ -68,7 +68,7 @@ export function nodeAdmissionHandler(
   return {
     async describe(plan, { signal }) {
       const node = await readNode(access, plan.node, signal);
-      const found = node && toFoundNode(node, plan);
+      const found = node && describeExistingNode(node, plan);
       if (!found || (found.owned && !isAdmitted(plan, node))) return [];
       return [found];
     },

@@ -2,7 +2,7 @@ import type { V1Node } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
 import {
-  nodeWorkload,
+  summarizeNodeWorkload,
   unhealthyNodes,
   type NodeState,
   type ClusterStateOptions,
@@ -16,9 +16,9 @@ import {
   readNodeOfInstance,
   nodeUid,
   nodeNotReadyReason,
-  type NodePlan,
+  type PlannedNodeIdentity,
 } from '../cloud/kubernetes/nodes.ts';
-import { listDisruptionBudgets, podsByNode, listPodsOnNode, podView } from '../cloud/kubernetes/pods.ts';
+import { listDisruptionBudgets, podsByNode, listPodsOnNode, summarizePod } from '../cloud/kubernetes/pods.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
@@ -38,24 +38,27 @@ export const nodeQueries = (access: KubernetesAccess) => {
   const cluster = () => connectKubernetes(access, signalOf());
   return {
     /** Returns a node's status, its pods, and the disruption budgets that would block a drain. */
-    'node.look': asActivity('describe the node', async (plan: NodePlan): Promise<NodeDescription> => {
-      const [node, pods, budgets] = await Promise.all([
-        readNodeOfInstance(access, plan, signalOf()),
-        listPodsOnNode(cluster(), plan.node),
-        listDisruptionBudgets(cluster()),
-      ]);
-      return {
-        ...(node === undefined ? {} : { uid: nodeUid(node) }),
-        ready: node !== undefined && nodeNotReadyReason(node) === undefined,
-        cordoned: node?.spec?.unschedulable === true,
-        ...summarizeNodeDrain(pods.map(podView), budgets, temporalNow()),
-      };
-    }),
+    'node.look': asActivity(
+      'describe the node',
+      async (plan: PlannedNodeIdentity): Promise<NodeDescription> => {
+        const [node, pods, budgets] = await Promise.all([
+          readNodeOfInstance(access, plan, signalOf()),
+          listPodsOnNode(cluster(), plan.node),
+          listDisruptionBudgets(cluster()),
+        ]);
+        return {
+          ...(node === undefined ? {} : { uid: nodeUid(node) }),
+          ready: node !== undefined && nodeNotReadyReason(node) === undefined,
+          cordoned: node?.spec?.unschedulable === true,
+          ...summarizeNodeDrain(pods.map(summarizePod), budgets, temporalNow()),
+        };
+      },
+    ),
 
     /** Returns the current values of the given node labels. Waits for the node if it does not exist yet. */
     'node.labels': asActivity(
       'read the node labels',
-      async ({ keys, ...plan }: NodePlan & { readonly keys: readonly string[] }) => {
+      async ({ keys, ...plan }: PlannedNodeIdentity & { readonly keys: readonly string[] }) => {
         const node = await readNodeOfInstance(access, plan, signalOf());
         if (node) return nodeLabelValues(node, keys);
         throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, DELAY_MS);
@@ -99,8 +102,8 @@ export const nodeQueries = (access: KubernetesAccess) => {
     ),
 
     /** Waits until Kubernetes has deleted all evictable pods from a node whose machine is off. */
-    'node.empty': asActivity('wait for the node to be empty', async (plan: NodePlan) => {
-      const pods = (await listPodsOnNode(cluster(), plan.node)).map(podView).filter(needsEviction);
+    'node.empty': asActivity('wait for the node to be empty', async (plan: PlannedNodeIdentity) => {
+      const pods = (await listPodsOnNode(cluster(), plan.node)).map(summarizePod).filter(needsEviction);
       if (pods.length === 0) return;
       throw new NotYet(`waiting until ${pods.map(({ pod }) => pod).join(', ')} are deleted`, DELAY_MS);
     }),
@@ -115,6 +118,6 @@ function nodeState(node: V1Node, pods: ReadonlyMap<string, readonly PodView[]>):
     instanceId: instanceIdOfNode(node) ?? '',
     ...(unready === undefined ? {} : { unready }),
     cordoned: node.spec?.unschedulable === true,
-    ...nodeWorkload(pods.get(name) ?? []),
+    ...summarizeNodeWorkload(pods.get(name) ?? []),
   };
 }

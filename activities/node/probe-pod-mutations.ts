@@ -4,7 +4,7 @@ import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
-import { kubernetesStatus, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -101,7 +101,7 @@ async function remove(core: CoreV1Api, name: string, namespace: string): Promise
   try {
     await core.deleteNamespacedPod({ name, namespace, gracePeriodSeconds: 0 });
   } catch (error) {
-    if (kubernetesStatus(error) !== 404) throw error;
+    if (httpStatusOfKubernetesError(error) !== 404) throw error;
   }
 }
 

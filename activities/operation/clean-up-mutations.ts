@@ -7,14 +7,14 @@ import { z } from 'zod';
 import type { InterruptedOperation } from '../../domain/operations/terminated.ts';
 import type { ContinueAsNewStatus, StepView } from '../../domain/explain.ts';
 import { operationFolder, continueAsNewStateName } from '../../domain/store/operation-text.ts';
-import { firstRunOf, operationIdOfRun, workflowIdOf } from '../../domain/operations/operation-id.ts';
+import { firstRunIdOf, operationIdOfRun, workflowIdOf } from '../../domain/operations/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { FORMAT_METADATA, readStored, skipUnreadable } from '../../domain/store/formats.ts';
+import { FORMAT_METADATA, parseStoredJsonText, skipUnreadable } from '../../domain/store/formats.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
@@ -32,7 +32,7 @@ interface CleanUpInput {
 
 /** Writes the final records of operations that were terminated or timed out before they could write their own. */
 export const cleanUpMutations = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   handlers: VpcAndRoleHandlers,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
@@ -131,7 +131,7 @@ function cutOffOf(info: WorkflowExecutionInfo): InterruptedOperation {
 
 async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise<boolean> {
   const { operation, workflowId, type } = cutOffOf(info);
-  const holder = { operation, workflowId, firstRunId: firstRunOf(info), type };
+  const holder = { operation, workflowId, firstRunId: firstRunIdOf(info), type };
   return (await getOperationLiveness(temporal, [holder])).get(operation) === 'at work';
 }
 
@@ -197,7 +197,7 @@ export async function readRecordedOutcome(
 ): Promise<InterruptedOperation> {
   const key = `${operationFolder(operation)}1.json`;
   const reading = readObject(s3, { bucket, key }, signal).then(
-    (object) => object && readStored(endingSchema, object.text, `record "${key}"`),
+    (object) => object && parseStoredJsonText(endingSchema, object.text, `record "${key}"`),
   );
   const ending = await skipUnreadable(reading, ({ message }) => Context.current().log.warn(message));
   const about = { operation, workflowId: workflowIdOf(operation) };

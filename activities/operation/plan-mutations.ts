@@ -13,9 +13,9 @@ import { textPageAt, type TextPage } from '../../domain/store/operation-text.ts'
 import {
   planSourcesKey,
   planJsonAtPath,
-  planInputTextName,
+  storedPlanInputName,
   planKey,
-  splitPlan,
+  serializePlanSplittingUserData,
   type PlanPath,
 } from '../../domain/store/plan.ts';
 import { imagesToLaunch } from '../../domain/zone/state/releases.ts';
@@ -24,7 +24,7 @@ import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { describeBackup } from '../cloud/store/backups.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
 import { requireBordersSupportOperation, assertImagesCanJoinZone } from '../cloud/store/releases.ts';
@@ -71,7 +71,7 @@ export const planMutations = (
         ? JSON.parse(
             await readAllTextPagesOrThrow(
               store,
-              { operation, of: planInputTextName(request) },
+              { operation, of: storedPlanInputName(request) },
               input.pages,
               signal,
             ),
@@ -83,7 +83,7 @@ export const planMutations = (
     // A bake has no zone, and may start from any image.
     if (type !== 'BakeAmi') await checks?.afterPlanning(plannerInput.zone, plan);
     const inputsHash = recorder.hash(plannerInput);
-    const { text, texts } = splitPlan(plan, { bucket: store.bucket, operation });
+    const { text, texts } = serializePlanSplittingUserData(plan, { bucket: store.bucket, operation });
     if (stored !== undefined) {
       if (stored !== text) await requireSameInputs(store, operation, inputsHash, signal);
       return textPageAt(planJsonAtPath(stored, part), 0);
@@ -140,7 +140,7 @@ async function requireSameInputs(
 
 /** Creates the planners' dependencies: readers for the zone store and Route 53, and the user data generators. */
 export const createPlannerDependencies = (
-  { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
+  { s3, route53 }: Pick<WorkerAwsClients, 's3' | 'route53'>,
   bucket: string,
 ): PlannerDependencies => {
   const signalOf = () => Context.current().cancellationSignal;
@@ -159,7 +159,7 @@ export const createPlannerDependencies = (
 
 /** Creates the compatibility checks that the CLI also runs, since schedules and the Temporal UI bypass the CLI. */
 export const createCompatibilityChecks = (
-  clients: Pick<Clients, 'ec2' | 's3'>,
+  clients: Pick<WorkerAwsClients, 'ec2' | 's3'>,
   bucket: string,
 ): MachineCompatibilityChecks => ({
   async beforePlanning(type, { zone, machine }) {

@@ -17,8 +17,8 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { AuthorityId } from '../../domain/pki/authorities.ts';
-import { authoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import { certificateAuthoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -30,7 +30,7 @@ import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
 /** The activity that issues credentials to users. It takes no zone lock, so it works while an operation is running. */
 export const accessMutations = (
-  clients: Pick<Clients, 's3' | 'kms' | 'sts'>,
+  clients: Pick<WorkerAwsClients, 's3' | 'kms' | 'sts'>,
   { bucket, people = {} }: { readonly bucket: string; readonly people?: AccessUsers | undefined },
 ) => ({
   /**
@@ -61,7 +61,7 @@ export const accessMutations = (
       expiresAt: new Date(issuedAt.getTime() + HOUR).toISOString(),
     };
     const open = (profile: AuthorityId) => {
-      const prefix = authoritiesFolder({ facts: { storePrefix: '' }, zone });
+      const prefix = certificateAuthoritiesFolder({ facts: { storePrefix: '' }, zone });
       return loadCaKeyPair(clients, { bucket, prefix, profile }, signal);
     };
     const authorities = await Promise.all([open('kubernetes'), open('ssh-people'), open('ssh-hosts')]);
@@ -103,7 +103,7 @@ function sign(
 }
 
 async function writeAuditRecord(
-  s3: Clients['s3'],
+  s3: WorkerAwsClients['s3'],
   bucket: string,
   record: AccessAuditRecord,
   signal: AbortSignal,

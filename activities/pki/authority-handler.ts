@@ -1,4 +1,4 @@
-import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
+import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';
 import {
   AUTHORITY_IDS,
   authorityProfile,
@@ -10,16 +10,16 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { caObjectNames, encryptionContextOf, readStoredCa, sealedKeySchema } from './authority-store.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
   attemptThatWroteObject,
-  deleteVersion,
+  deleteS3ObjectVersion,
   ownsObject,
   putObject,
   listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
-import { seal } from '../cloud/store/sealing.ts';
+import { encryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { createSelfSignedCa } from './authority.ts';
@@ -35,7 +35,7 @@ type Ref = RefOf<'authority'>;
  * new key would break everything that trusts the old one.
  */
 export const authorityHandler = (
-  { s3, kms }: Pick<Clients, 's3' | 'kms'>,
+  { s3, kms }: Pick<WorkerAwsClients, 's3' | 'kms'>,
   { bucket }: StoreSettings,
 ): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
@@ -63,7 +63,7 @@ export const authorityHandler = (
     const name = caObjectNames(plan).sealedKey;
     const content = {
       certificate: pair.certificatePem,
-      key: await seal(kms, pair.keyPem, encryptionContextOf(name), signal),
+      key: await encryptWithKmsDataKey(kms, pair.keyPem, encryptionContextOf(name), signal),
     };
     await putObject(
       s3,
@@ -94,7 +94,7 @@ export const authorityHandler = (
     const folder = folderOf(ref.id);
     const versions = await listObjectVersions(s3, from, folder, signal);
     for (const { key, versionId } of versions.toSorted((a, b) => a.key.localeCompare(b.key))) {
-      await deleteVersion(s3, { bucket: from, key }, versionId, signal);
+      await deleteS3ObjectVersion(s3, { bucket: from, key }, versionId, signal);
     }
   },
 
@@ -117,7 +117,7 @@ const refOf = (plan: Plan, pem: string): Ref => ({
 });
 
 const certificateIn = (text: string, plan: Plan): string =>
-  readStored(sealedKeySchema, text, caObjectNames(plan).sealedKey.key).certificate;
+  parseStoredJsonText(sealedKeySchema, text, caObjectNames(plan).sealedKey.key).certificate;
 
 function profileOf({ profile, zone }: Plan) {
   const known: readonly string[] = [...AUTHORITY_IDS, SERVICES_AUTHORITY];

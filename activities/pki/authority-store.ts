@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { validateKeyPair, type KeyPair } from './certificate.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject, type S3ObjectLocation, type StoredObject } from '../cloud/store/objects.ts';
-import { sealedSchema, unseal } from '../cloud/store/sealing.ts';
+import { kmsEncryptedTextSchema, decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 
 /** Location of a CA in the zone store: `<prefix>/<profile>/certificate.pem`, next to its encrypted key. */
 export interface CaLocation {
@@ -22,7 +22,7 @@ export const caObjectNames = ({ bucket, prefix, profile }: CaLocation) => ({
 export const encryptionContextOf = ({ bucket, key }: S3ObjectLocation): string => `${bucket}/${key}`;
 
 /** The stored object with a CA's encrypted key. It includes the certificate, so a single write creates the CA. */
-export const sealedKeySchema = z.strictObject({ certificate: z.string(), key: sealedSchema });
+export const sealedKeySchema = z.strictObject({ certificate: z.string(), key: kmsEncryptedTextSchema });
 
 export interface StoredCa {
   readonly certificate: StoredObject | undefined;
@@ -30,7 +30,7 @@ export interface StoredCa {
 }
 
 export async function readStoredCa(
-  s3: Clients['s3'],
+  s3: WorkerAwsClients['s3'],
   location: CaLocation,
   signal: AbortSignal,
 ): Promise<StoredCa> {
@@ -49,7 +49,7 @@ export async function readStoredCa(
  * missing
  */
 export async function loadCaKeyPair(
-  { s3, kms }: Pick<Clients, 's3' | 'kms'>,
+  { s3, kms }: Pick<WorkerAwsClients, 's3' | 'kms'>,
   location: CaLocation,
   signal: AbortSignal,
 ): Promise<KeyPair> {
@@ -57,9 +57,9 @@ export async function loadCaKeyPair(
   const name = caObjectNames(location).sealedKey;
   const keyPem =
     sealedKey &&
-    (await unseal(
+    (await decryptWithKmsDataKey(
       kms,
-      readStored(sealedKeySchema, sealedKey.text, name.key).key,
+      parseStoredJsonText(sealedKeySchema, sealedKey.text, name.key).key,
       encryptionContextOf(name),
       signal,
     ));

@@ -1,7 +1,10 @@
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { GATE_SECRETS_REQUEST_ID, gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
+import {
+  REQUEST_ID_FOR_METRIC_GATE_SECRETS,
+  secretNamesUsedByMetricGates,
+} from '../../domain/services/state/gate-secrets.ts';
 import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { deliverSecrets } from './service-secrets.ts';
 
@@ -10,7 +13,7 @@ import { deliverSecrets } from './service-secrets.ts';
  * which machines cannot modify.
  */
 export async function deliverMetricGateSecrets(
-  clients: Pick<Clients, 's3' | 'kms'>,
+  clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
   zone: string,
   plan: PlanOf<'machine-certificates'>,
   signal: AbortSignal,
@@ -20,6 +23,6 @@ export async function deliverMetricGateSecrets(
   const specs = Object.values(currentServicesRecord(manifest, stored?.record).services).map(
     ({ spec }) => spec,
   );
-  const secrets = gateSecretNames(specs).map((name) => ({ name, mode: '0400' }));
-  await deliverSecrets(clients, plan, [{ id: GATE_SECRETS_REQUEST_ID, secrets }], signal);
+  const secrets = secretNamesUsedByMetricGates(specs).map((name) => ({ name, mode: '0400' }));
+  await deliverSecrets(clients, plan, [{ id: REQUEST_ID_FOR_METRIC_GATE_SECRETS, secrets }], signal);
 }

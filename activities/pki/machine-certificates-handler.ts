@@ -1,11 +1,11 @@
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import {
   attemptThatWroteObject,
-  deleteVersions,
+  deleteS3ObjectVersions,
   ownsObject,
   putObject,
   readObject,
@@ -33,13 +33,13 @@ type Ref = RefOf<'machine-certificates'>;
  * Signing is deterministic, so a retry writes the same document.
  */
 export const machineCertificatesHandler = (
-  clients: Pick<Clients, 'ec2' | 's3' | 'kms'>,
+  clients: Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>,
   { bucket, pollMs }: StoreSettings & Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const object = await readObject(clients.s3, resultName(plan), signal);
     if (!object) return [];
-    const document = readStored(machineCertificatesSchema, object.text, resultName(plan).key);
+    const document = parseStoredJsonText(machineCertificatesSchema, object.text, resultName(plan).key);
     const planned = machineCertificateProfiles(plan).map(({ id }) => id);
     // Ignore service certificates in the same document, which are added and removed over time.
     const own = Object.keys(document.certificates).filter((id) => planned.includes(id));
@@ -80,9 +80,9 @@ export const machineCertificatesHandler = (
     const below = ['secrets/', 'csr/'].flatMap((name) =>
       versions.filter(({ key }) => key.startsWith(folder + name)),
     );
-    await deleteVersions(clients.s3, from, below, signal);
+    await deleteS3ObjectVersions(clients.s3, from, below, signal);
     // Deleted last, because a retry uses this document to detect unfinished work.
-    await deleteVersions(
+    await deleteS3ObjectVersions(
       clients.s3,
       from,
       versions.filter(({ key }) => key === ref.id),

@@ -2,27 +2,27 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { DAY } from '../../domain/durations.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { machineKeys, type MachineCertificates } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine, type MachineCertificates } from '../../domain/machine-config.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { SERVICE_ACCOUNT_KEY, SSH_HOST_FILES, type AuthorityId } from '../../domain/pki/authorities.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject, listObjectVersions, type StoredObject } from '../cloud/store/objects.ts';
 import { loadCaKeyPair } from './authority-store.ts';
 import { deriveSerial } from './authority.ts';
 import { backdatedNotBefore, type KeyPair } from './certificate.ts';
-import { sealForMachine } from './seal-for-machine.ts';
+import { encryptForMachine } from './seal-for-machine.ts';
 import { csrPublicKey, signCsr } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
-type Keys = Pick<Clients, 's3' | 'kms'>;
+type Keys = Pick<WorkerAwsClients, 's3' | 'kms'>;
 
 /** Returns the zone store keys where the machine uploads requests and reads responses. */
 export const machineStoreKeys = ({ roleId, instanceId, storePrefix }: Plan) =>
-  machineKeys(`${roleId}:${instanceId}`, storePrefix);
+  zoneStoreKeysOfMachine(`${roleId}:${instanceId}`, storePrefix);
 
 export const machineCertificateProfiles = (plan: Plan): readonly CertificateProfile[] =>
   certificateProfiles(
@@ -35,7 +35,7 @@ export const machineCertificateProfiles = (plan: Plan): readonly CertificateProf
  * @throws {NotYet} until there is one for every certificate profile of its role
  */
 export const readInitialCsrs = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   plan: Plan,
   waiting: Parameters<typeof readRequests>[3],
 ): Promise<readonly MachineCsr[]> => {
@@ -53,7 +53,7 @@ export const readInitialCsrs = (
  * None is required, because a machine with an older image knows fewer profiles than this release.
  */
 export const readExistingCsrs = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   plan: Plan,
   ofServices: readonly CertificateProfile[],
   signal: AbortSignal,
@@ -129,7 +129,7 @@ async function serviceAccountKey(
   if (plan.role !== 'director' || !request) return {};
   const location = { bucket: plan.bucket, prefix: plan.authorities, profile: id };
   const { keyPem } = await loadCaKeyPair(clients, location, signal);
-  return { serviceAccountKey: sealForMachine(request.csr.text, id, keyPem) };
+  return { serviceAccountKey: encryptForMachine(request.csr.text, id, keyPem) };
 }
 
 /** The CAs sent to every machine. Never add one: machine agents of 0.1.0 and 0.2.0 reject a CA they do not know. */
@@ -176,7 +176,7 @@ export interface MachineCsr {
 interface Machine {
   readonly bucket: string;
   readonly instanceId: string;
-  readonly keys: ReturnType<typeof machineKeys>;
+  readonly keys: ReturnType<typeof zoneStoreKeysOfMachine>;
 }
 
 /**

@@ -17,22 +17,22 @@ import {
 } from '../../domain/services/spec/oauth2.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import type { Secret, SecretValues } from '../../domain/services/spec/secrets.ts';
-import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
+import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { oauthRegistrationSecretName } from '../../domain/zone/spec/sign-in.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
-  deleteVersion,
+  deleteS3ObjectVersion,
   parseObjectJson,
   putObject,
   readObject,
   listObjectVersions,
   type S3ObjectLocation,
 } from '../cloud/store/objects.ts';
-import { seal, unseal } from '../cloud/store/sealing.ts';
+import { encryptWithKmsDataKey, decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { readStoredSecret } from './stored-secrets.ts';
 
-type Store = Pick<Clients, 's3' | 'kms'>;
+type Store = Pick<WorkerAwsClients, 's3' | 'kms'>;
 
 export interface ServiceOAuth2Clients {
   readonly zone: string;
@@ -75,7 +75,12 @@ export async function registerOAuth2Clients(
       ...(authority === undefined ? {} : { authority }),
     };
     try {
-      const sealed = await seal(store.kms, JSON.stringify(registration), encryptionContextOf(name), signal);
+      const sealed = await encryptWithKmsDataKey(
+        store.kms,
+        JSON.stringify(registration),
+        encryptionContextOf(name),
+        signal,
+      );
       await putObject(
         store.s3,
         name,
@@ -127,7 +132,7 @@ export async function deleteUnusedOAuth2Clients(
       if (await isUsed(store, name, signal)) continue;
       const found = await readRegistration(store, name, signal);
       const isGone = found === undefined || (await unregister(found));
-      for (const { versionId } of all) await deleteVersion(store.s3, name, versionId, signal);
+      for (const { versionId } of all) await deleteS3ObjectVersion(store.s3, name, versionId, signal);
       if (!isGone) problems.push(`"${key}": remove client "${found.clientId}" at its provider by hand`);
     } catch (error) {
       problems.push((error as Error).message);
@@ -163,8 +168,13 @@ async function readRegistration(
 ): Promise<OAuth2Registration | undefined> {
   const found = await readObject(s3, name, signal);
   if (found === undefined) return undefined;
-  const text = await unseal(kms, parseObjectJson(found.text, name), encryptionContextOf(name), signal);
-  return readStored(registrationSchema, text, `"${name.key}"`);
+  const text = await decryptWithKmsDataKey(
+    kms,
+    parseObjectJson(found.text, name),
+    encryptionContextOf(name),
+    signal,
+  );
+  return parseStoredJsonText(registrationSchema, text, `"${name.key}"`);
 }
 
 /** Returns the KMS encryption context for a registration, so a copy at another location cannot be decrypted. */

@@ -6,7 +6,7 @@ import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { currentServicesRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { isPlacedOrStandby } from '../../domain/services/plan/placement.ts';
+import { isAssignedOrStandbyNode } from '../../domain/services/plan/placement.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
@@ -38,7 +38,7 @@ export async function servicesPlacedOnMachine(
   if (needing.length === 0) return [];
   const { workers } = zoneStateOf(manifest, stored?.record);
   return needing.flatMap(([service, recorded]) =>
-    recorded.placement && isPlacedOrStandby(service, recorded.placement, workers, instanceId)
+    recorded.placement && isAssignedOrStandbyNode(service, recorded.placement, workers, instanceId)
       ? [{ service, recorded }]
       : [],
   );

@@ -1,5 +1,5 @@
 import { constants, createCipheriv, publicEncrypt, randomBytes } from 'node:crypto';
-import type { SealedForMachine } from '../../domain/machine-config.ts';
+import type { PayloadEncryptedForMachine } from '../../domain/machine-config.ts';
 import { csrPublicKey } from './sign-request.ts';
 
 /**
@@ -9,7 +9,7 @@ import { csrPublicKey } from './sign-request.ts';
  * @param purpose additional authenticated data; decryption fails for any other purpose
  * @throws {ZonewrightError} `MachineFailed` if the CSR is unreadable or its key is weak
  */
-export function sealForMachine(csrPem: string, purpose: string, text: string): SealedForMachine {
+export function encryptForMachine(csrPem: string, purpose: string, text: string): PayloadEncryptedForMachine {
   const key = randomBytes(32);
   const nonce = randomBytes(12);
   const cipher = createCipheriv('aes-256-gcm', key, nonce);

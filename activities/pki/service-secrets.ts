@@ -1,9 +1,13 @@
 /** Delivers secrets from the zone store to the machines that need them. */
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { secretsRequestId, type Secret, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import {
+  requestIdForServiceSecrets,
+  type Secret,
+  type SecretValues,
+} from '../../domain/services/spec/secrets.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { machineStoreKeys } from './machine-document.ts';
 import {
@@ -11,10 +15,10 @@ import {
   registerOAuth2Clients,
   type ServiceOAuth2Clients,
 } from './oauth2-clients.ts';
-import { sealForMachine } from './seal-for-machine.ts';
+import { encryptForMachine } from './seal-for-machine.ts';
 import { readStoredSecret } from './stored-secrets.ts';
 
-type Store = Pick<Clients, 's3' | 'kms'>;
+type Store = Pick<WorkerAwsClients, 's3' | 'kms'>;
 type Plan = PlanOf<'machine-certificates'>;
 
 /** A group of secrets that a machine may request. */
@@ -48,7 +52,7 @@ async function deliverGroup(
   signal: AbortSignal,
 ): Promise<void> {
   const { bucket } = plan;
-  const purpose = secretsRequestId(id);
+  const purpose = requestIdForServiceSecrets(id);
   const name = { bucket, key: machineStoreKeys(plan).request(purpose) };
   const request = secrets.length === 0 ? undefined : await readObject(clients.s3, name, signal, 16_384);
   if (request === undefined) return;
@@ -62,7 +66,7 @@ async function deliverGroup(
     (registered && (await readOAuth2ClientSecret(clients, bucket, registered, one, signal)));
   const all = await Promise.all(secrets.map(open));
   const values: SecretValues = all.filter((value) => value !== undefined);
-  const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));
+  const answer = JSON.stringify(encryptForMachine(request.text, purpose, JSON.stringify(values)));
   const key = machineStoreKeys(plan).secrets(id);
   await putObject(clients.s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
   if (refused) throw refused;

@@ -6,12 +6,16 @@ import { monitoringSetting } from '../../domain/machines/monitoring.ts';
 import type { MachineFacts } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { authoritiesFolder, instanceProfileStep, iamRoleStep } from '../../domain/zone/steps/access-steps.ts';
+import {
+  certificateAuthoritiesFolder,
+  instanceProfileStep,
+  iamRoleStep,
+} from '../../domain/zone/steps/access-steps.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import { placeMachine } from '../../domain/zone/layout/layout.ts';
+import { planMachineInSlot } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { requireOutput } from '../../domain/plan.ts';
@@ -25,7 +29,7 @@ type Plan = PlanOf<'machine-certificates'>;
  * @throws {ZonewrightError} `ForeignResource` describing the mismatch
  */
 export async function verifyMachineIdentity(
-  { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
+  { ec2, s3 }: Pick<WorkerAwsClients, 'ec2' | 's3'>,
   plan: Plan,
   { zone = '', operation, step }: Owner,
   signal: AbortSignal,
@@ -62,12 +66,12 @@ function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: stri
   const privateIp =
     isExternalHostId(instanceId) && role === 'worker'
       ? requireOutput(refs, instanceStep(name), 'privateIp')
-      : placeMachine(spec, role, slot).privateIp;
+      : planMachineInSlot(spec, role, slot).privateIp;
   const { serviceCidr } = spec.kubernetes;
   return {
     roleId: refs.get(iamRoleStep(role))?.id,
     profileName: refs.get(instanceProfileStep(role))?.['profileName'],
-    authorities: authoritiesFolder({ facts: plan, zone }),
+    authorities: certificateAuthoritiesFolder({ facts: plan, zone }),
     role,
     facts: {
       domain,

@@ -10,7 +10,7 @@ import {
   type ComparedProperties,
 } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerContext } from './handler-types.ts';
-import { cachedRead } from './handler-context.ts';
+import { readWithDriftCheckCache } from './handler-context.ts';
 
 interface Tagged {
   readonly Tags?: Tag[] | undefined;
@@ -61,7 +61,7 @@ async function listOwned<Resource extends Tagged>(
   const { owner, signal, survey } = context;
   const { zone, environment } = owner;
   if (survey === undefined || zone === undefined) return lookup.list(ownerTagFilters(owner), signal);
-  const all = await cachedRead(context, lookup, async () => {
+  const all = await readWithDriftCheckCache(context, lookup, async () => {
     const resources = await lookup.list(sweepScopeFilters({ zone, environment }), signal);
     return resources.map((resource) => ({ thing: resource, tags: tagsOf(resource.Tags) }));
   });

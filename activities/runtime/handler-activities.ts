@@ -4,10 +4,10 @@ import { parse } from '../../domain/input/parse.ts';
 import { resources, type Kind, type PlanOf, type RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { isAlreadyExists, isNotFound, isRejectedByAws } from '../cloud/aws/errors.ts';
-import { cachedLeaseChecks } from '../cloud/fences.ts';
+import { createZoneLockCheckCache } from '../cloud/fences.ts';
 import type { FoundResource } from '../cloud/aws/found.ts';
 import { hasSentMutation } from '../cloud/mutation-guard.ts';
-import { asMutations, asQueries } from './wrappers.ts';
+import { guardMutationsWithZoneLock, asReadOnlyActivities } from './wrappers.ts';
 import { activityAgeMs, minOfLocalAndTemporalNow, temporalNow } from './clock.ts';
 import { createHandlerContext } from './handler-context.ts';
 import {
@@ -22,7 +22,7 @@ import { asActivity } from './failures.ts';
 import { sendHeartbeat } from './heartbeat.ts';
 
 /** Builds the four activities of a resource kind: `<kind>.create`, `.delete`, `.describe` and `.ready`. */
-export function handlerActivities<K extends Kind>(
+export function createActivitiesForResourceKind<K extends Kind>(
   kind: K,
   handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings,
@@ -50,8 +50,8 @@ export function handlerActivities<K extends Kind>(
     }),
   };
   return {
-    ...asMutations(mutations, settings.permits ?? cachedLeaseChecks(undefined)),
-    ...asQueries(queries),
+    ...guardMutationsWithZoneLock(mutations, settings.permits ?? createZoneLockCheckCache(undefined)),
+    ...asReadOnlyActivities(queries),
   };
 }
 
@@ -61,11 +61,13 @@ type HandlerActivities<K extends Kind> = {
 };
 
 /** Builds the activities of several resource handlers. */
-export function activitiesForHandlers<K extends Kind>(
+export function createActivitiesForResourceKinds<K extends Kind>(
   handlers: Pick<ResourceHandlers, K>,
   settings: HandlerSettings,
 ): HandlerActivities<K> {
-  const all = (Object.keys(handlers) as K[]).map((kind) => handlerActivities(kind, handlers[kind], settings));
+  const all = (Object.keys(handlers) as K[]).map((kind) =>
+    createActivitiesForResourceKind(kind, handlers[kind], settings),
+  );
   return Object.assign({}, ...all) as HandlerActivities<K>;
 }
 

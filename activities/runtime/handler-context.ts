@@ -23,7 +23,11 @@ export function createHandlerContext(kind: Kind, owner: Owner): HandlerContext {
 }
 
 /** Calls `read`. During a drift check, which describes many resources, caches the result under `key`. */
-export function cachedRead<T>({ survey }: HandlerContext, key: unknown, read: () => Promise<T>): Promise<T> {
+export function readWithDriftCheckCache<T>(
+  { survey }: HandlerContext,
+  key: unknown,
+  read: () => Promise<T>,
+): Promise<T> {
   const answer = (survey?.get(key) as Promise<T> | undefined) ?? read();
   survey?.set(key, answer);
   return answer;

@@ -1,6 +1,6 @@
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import type { LeaseChecks } from '../cloud/fences.ts';
+import type { ZoneLockCheckFactory } from '../cloud/fences.ts';
 import type { FoundResource, LeftoverResource, SweepScope } from '../cloud/aws/found.ts';
 
 /** Information about the current activity attempt, passed to a resource handler. */
@@ -21,7 +21,7 @@ export type HandlerCallContext = Pick<HandlerContext, 'signal'>;
 
 /**
  * Describes, creates and deletes one kind of resource. Each method makes one or a few plain API calls;
- * `handlerActivities` adds retries, reuse of existing resources, duplicate removal and waiting.
+ * `createActivitiesForResourceKind` adds retries, reuse of existing resources, duplicate removal and waiting.
  */
 export interface ResourceHandler<Plan, Ref> {
   /** Finds all resources that have this step's tags or the unique name in the plan. Read-only. */
@@ -74,7 +74,7 @@ export interface HandlerSettings {
   /** Polling interval while waiting for AWS, in milliseconds. */
   readonly pollMs: number;
   /** Checks the fence before each mutation. If omitted, every mutation that carries a fence is refused. */
-  readonly permits?: LeaseChecks;
+  readonly permits?: ZoneLockCheckFactory;
 }
 
 export const resourceIdOf = (ref: unknown): string => (ref as { id: string }).id;

@@ -2,7 +2,7 @@
 import type { Etcd3 } from 'etcd3';
 import { serviceUser } from '../../domain/discovery/access.ts';
 import {
-  coordinationPrefix,
+  serviceCoordinationKeyPrefix,
   DEFINITIONS_PREFIX,
   prefixRangeEnd,
   OVER_QUOTA_PREFIX,
@@ -13,9 +13,9 @@ import {
   readOverQuotaMarkers,
   QUOTA_LOW_WATERMARK_BYTES,
 } from '../../domain/discovery/quota.ts';
-import { updateUserGrants, readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
+import { updateUserGrants, readEtcdKeysWithPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
-import { parseDefinitions } from './definitions.ts';
+import { parseServiceDefinitions } from './definitions.ts';
 
 /** How many etcd revisions to keep when compacting. An etcd watcher that is further behind has to resync. */
 const KEPT_REVISIONS = 100;
@@ -28,16 +28,16 @@ const PAGE_SIZE = 32;
  *
  * @returns the time at which write access was revoked, by service name
  */
-export const enforceCoordinationQuota = (access: EtcdAccess): Promise<Readonly<Record<string, string>>> =>
+export const enforceServiceEtcdQuotas = (access: EtcdAccess): Promise<Readonly<Record<string, string>>> =>
   withDiscoveryEtcd(access, async (client) => {
-    const { entries } = await readPrefix(client, OVER_QUOTA_PREFIX);
+    const { entries } = await readEtcdKeysWithPrefix(client, OVER_QUOTA_PREFIX);
     const before = readOverQuotaMarkers(entries);
     // The whole database is smaller than one quota, so no service can exceed it.
     if (entries.length === 0 && (await bytesInUse(client)) <= SERVICE_QUOTA_BYTES) return {};
-    const { revision, entries: defined } = await readPrefix(client, DEFINITIONS_PREFIX);
+    const { revision, entries: defined } = await readEtcdKeysWithPrefix(client, DEFINITIONS_PREFIX);
     await compactHistory(client, revision - KEPT_REVISIONS);
-    const services = Object.entries(parseDefinitions(defined)).flatMap(([service, { coordination }]) =>
-      coordination ? [service] : [],
+    const services = Object.entries(parseServiceDefinitions(defined)).flatMap(
+      ([service, { coordination }]) => (coordination ? [service] : []),
     );
     const after: Record<string, string> = {};
     for (const service of services) {
@@ -67,7 +67,7 @@ async function compactHistory({ kv }: Etcd3, revision: number): Promise<void> {
 }
 
 async function storesMoreThan({ kv }: Etcd3, service: string, limitBytes: number): Promise<boolean> {
-  const prefix = coordinationPrefix(service);
+  const prefix = serviceCoordinationKeyPrefix(service);
   const range_end = Buffer.from(prefixRangeEnd(prefix));
   let key = Buffer.from(prefix);
   for (let bytes = 0; ;) {

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { ServicesAccess } from './access.ts';
 import { readServiceRouting, type ServiceRouting } from './routing.ts';
-import { connectCluster, listInstancePods } from './stateful-sets.ts';
+import { connectKubernetesClients, listInstancePods } from './stateful-sets.ts';
 
 /**
  * Reads a service's routing, corrected with data from Kubernetes. When a service loses all its registrations in
@@ -19,7 +19,7 @@ export async function readEffectiveRouting(
   const routing = await readServiceRouting(discovery, service);
   if (routing.frozenSince === undefined) return routing;
   const pods = await listInstancePods(
-    connectCluster(kubernetes, Context.current().cancellationSignal),
+    connectKubernetesClients(kubernetes, Context.current().cancellationSignal),
     service,
   );
   const isAlive = pods.some(({ number, isUp }) => isUp && !unwanted.includes(number));

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import { serviceUser } from '../../domain/discovery/access.ts';
-import { definitionKey } from '../../domain/discovery/keys.ts';
+import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { assertNamesAndPortsFree } from '../../domain/services/plan/name-conflicts.ts';
-import { placementLabel } from '../../domain/zone/spec/node-labels.ts';
+import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 import { ensureDiscoveryUser, removeDiscoveryUser, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { isPlacementApplied, applyPlacement } from '../cloud/kubernetes/placements.ts';
 import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
-import { writeDefinitionIfNoConflict, writeDefinition } from './definitions.ts';
+import { writeDefinitionIfNoConflict, writeOrDeleteServiceDefinition } from './definitions.ts';
 import { readServiceRouting } from './routing.ts';
 
 /** Handler for a service's definition in the discovery etcd. It records no owner: the lock allows only one writer. */
@@ -22,7 +22,7 @@ export function serviceDefinitionHandler({
     async describe(plan) {
       const { definition: found } = await readServiceRouting(discovery, plan.service);
       if (!isDeepStrictEqual(found, plan.definition) || isDeepStrictEqual(found, plan.before)) return [];
-      return [{ ref: { id: definitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
+      return [{ ref: { id: routingDefinitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
     },
 
     /**
@@ -33,7 +33,7 @@ export function serviceDefinitionHandler({
       await writeDefinitionIfNoConflict(discovery, service, definition, (held) =>
         assertNamesAndPortsFree('the zone', { [service]: definition }, held),
       );
-      return { id: definitionKey(service) };
+      return { id: routingDefinitionKey(service) };
     },
 
     /**
@@ -51,7 +51,7 @@ export function serviceDefinitionHandler({
     async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const { service, definition, before } = plan;
-      await writeDefinition(discovery, service, before && JSON.stringify(before));
+      await writeOrDeleteServiceDefinition(discovery, service, before && JSON.stringify(before));
       if (definition.coordination && !before)
         await withDiscoveryEtcd(discovery, (client) => removeDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
@@ -71,10 +71,10 @@ export const servicePlacementHandler = (
 ): ResourceHandler<PlanOf<'service-placement'>, RefOf<'service-placement'>> => ({
   async describe({ service, before }, { signal }) {
     if (await isPlacementApplied(connectKubernetes(access, signal), service, before)) return [];
-    return [{ ref: { id: placementLabel(service) }, owned: true, attempt: 0, mismatch: [] }];
+    return [{ ref: { id: servicePlacementLabelKey(service) }, owned: true, attempt: 0, mismatch: [] }];
   },
 
-  create: async ({ service }) => ({ id: placementLabel(service) }),
+  create: async ({ service }) => ({ id: servicePlacementLabelKey(service) }),
 
   async complete(ref, { service, placement }, { signal }) {
     await applyPlacement(connectKubernetes(access, signal), service, placement);

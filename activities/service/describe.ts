@@ -2,11 +2,11 @@ import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
-import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
+import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
-import { connectCluster, listInstancePods, listStatefulSets } from './stateful-sets.ts';
+import { connectKubernetesClients, listInstancePods, listStatefulSets } from './stateful-sets.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
 export interface ServiceDescription {
@@ -24,7 +24,7 @@ export async function describeService(
   service: string,
   signal: AbortSignal,
 ): Promise<ServiceDescription> {
-  const api = connectCluster(access.kubernetes, signal);
+  const api = connectKubernetesClients(access.kubernetes, signal);
   const [sets, pods, routing, scalers] = await Promise.all([
     listStatefulSets(api, service),
     listInstancePods(api, service),
@@ -50,6 +50,6 @@ export async function describeService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known: [...newerServiceAttributes(), MACHINE_NAMES_RESERVED],
+    known: [...borderVersionDependentAttributes(), MACHINE_NAMES_RESERVED],
   };
 }

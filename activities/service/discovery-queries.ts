@@ -16,7 +16,7 @@ import { readServices } from '../../domain/discovery/layout.ts';
 import { laggingRouters, type LaggingRouters } from '../../domain/discovery/routers.ts';
 import { skippedKeySchema, routerReportSchema, type DiscoveryState } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
+import { readEtcdKeysWithPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
@@ -57,13 +57,13 @@ export const discoveryQueries = (access: EtcdAccess) => ({
 
 async function readState(client: Etcd3): Promise<DiscoveryState> {
   const [services, routers, nodeRouters, frozen, overfull, problems, https] = await Promise.all([
-    readPrefix(client, SERVICES_PREFIX),
+    readEtcdKeysWithPrefix(client, SERVICES_PREFIX),
     routersOf(client),
     nodeRoutersOf(client),
-    readPrefix(client, STALE_ROUTES_PREFIX),
-    readPrefix(client, OVER_QUOTA_PREFIX),
+    readEtcdKeysWithPrefix(client, STALE_ROUTES_PREFIX),
+    readEtcdKeysWithPrefix(client, OVER_QUOTA_PREFIX),
     client.get(ROUTING_PROBLEMS_KEY).string(),
-    readPrefix(client, HTTPS_PREFIX),
+    readEtcdKeysWithPrefix(client, HTTPS_PREFIX),
   ]);
   return {
     services: Object.fromEntries(readServices(services.entries).services),
@@ -78,8 +78,8 @@ async function readState(client: Etcd3): Promise<DiscoveryState> {
 
 async function routersOf(client: Etcd3): Promise<DiscoveryState['routers']> {
   const [borders, reports] = await Promise.all([
-    readPrefix(client, BORDERS_PREFIX),
-    readPrefix(client, ROUTER_REPORTS_PREFIX),
+    readEtcdKeysWithPrefix(client, BORDERS_PREFIX),
+    readEtcdKeysWithPrefix(client, ROUTER_REPORTS_PREFIX),
   ]);
   return {
     ...Object.fromEntries(borders.entries.map(({ key }) => [key.slice(BORDERS_PREFIX.length), null])),
@@ -96,7 +96,7 @@ const MAX_LISTED_ROUTERS = 10;
 
 async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeRouters'>> {
   const [{ entries }, { kvs }] = await Promise.all([
-    readPrefix(client, NODE_ROUTER_REPORTS_PREFIX),
+    readEtcdKeysWithPrefix(client, NODE_ROUTER_REPORTS_PREFIX),
     client.get(ROUTING_CHANGED_KEY).exec(),
   ]);
   const changed = Number(kvs[0]?.mod_revision ?? 0);

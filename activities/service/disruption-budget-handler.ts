@@ -7,10 +7,10 @@ import {
   OPERATION_ANNOTATION,
 } from '../../domain/services/kubernetes/objects.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import { requiredField } from '../cloud/aws/tags.ts';
+import { requireAwsResponseField } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
-import { connectCluster, type KubernetesClients } from './stateful-sets.ts';
+import { connectKubernetesClients, type KubernetesClients } from './stateful-sets.ts';
 
 /** Annotation that stores the previous `minAvailable`, for the undo. */
 const BEFORE = 'zonewright.dev/min-available-before';
@@ -21,7 +21,9 @@ const readBudget = ({ policy }: KubernetesClients, name: string) =>
 const isOurs = ({ metadata }: V1PodDisruptionBudget): boolean =>
   metadata?.labels?.['app.kubernetes.io/managed-by'] === 'zonewright';
 
-const refOf = ({ metadata }: V1PodDisruptionBudget) => ({ id: requiredField(metadata?.uid, 'uid') });
+const refOf = ({ metadata }: V1PodDisruptionBudget) => ({
+  id: requireAwsResponseField(metadata?.uid, 'uid'),
+});
 
 /** Handler for a service's PodDisruptionBudget. All generations share it, so it is updated in place. */
 export function disruptionBudgetHandler({
@@ -29,13 +31,13 @@ export function disruptionBudgetHandler({
 }: ServicesAccess): ResourceHandler<PlanOf<'disruption-budget'>, RefOf<'disruption-budget'>> {
   return {
     async describe(plan, { owner, signal }) {
-      const found = await readBudget(connectCluster(kubernetes, signal), plan.service);
+      const found = await readBudget(connectKubernetesClients(kubernetes, signal), plan.service);
       if (found?.metadata?.annotations?.[OPERATION_ANNOTATION] !== owner.operation) return [];
       return [{ ref: refOf(found), owned: isOurs(found), attempt: 0, mismatch: [] }];
     },
 
     async create(plan, { owner, signal }) {
-      const cluster = connectCluster(kubernetes, signal);
+      const cluster = connectKubernetesClients(kubernetes, signal);
       const found = await readBudget(cluster, plan.service);
       const object = disruptionBudget(plan.service, plan.minAvailable);
       const annotations = { [OPERATION_ANNOTATION]: owner.operation };
@@ -61,7 +63,7 @@ export function disruptionBudgetHandler({
 
     async remove(_ref, plan, { signal }) {
       if (!plan) return;
-      const cluster = connectCluster(kubernetes, signal);
+      const cluster = connectKubernetesClients(kubernetes, signal);
       const found = await readBudget(cluster, plan.service);
       const before = found?.metadata?.annotations?.[BEFORE];
       if (!found) return;

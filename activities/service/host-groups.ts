@@ -4,11 +4,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PLACEMENT_GROUPS_PREFIX } from '../../domain/discovery/keys.ts';
-import { readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
-import { connectKubernetes, watchList } from '../cloud/kubernetes/client.ts';
+import { readEtcdKeysWithPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
+import { connectKubernetes, watchKubernetesCollection } from '../cloud/kubernetes/client.ts';
 import { hostNamesByService } from '../cloud/kubernetes/placements.ts';
 import type { ServicesAccess } from './access.ts';
-import { ChangeCounter, keepWatching } from './watch-changes.ts';
+import { ChangeCounter, restartWatchUntilAborted } from './watch-changes.ts';
 
 /** Resync interval when no node changes. */
 const EVERY_MS = 60_000;
@@ -16,13 +16,15 @@ const EVERY_MS = 60_000;
 const PAUSE_MS = { done: 500, failed: 5_000 };
 
 /** Keeps each service's host list in etcd up to date until aborted. Every border runs this and writes the same. */
-export async function syncPlacementHostNames(
+export async function syncServiceHostListsToEtcd(
   access: ServicesAccess,
   signal: AbortSignal,
   onFailure: (error: unknown) => void,
 ): Promise<void> {
   const changes = new ChangeCounter();
-  void keepWatching(signal, () => watchList(access.kubernetes, '/api/v1/nodes', signal, changes.note));
+  void restartWatchUntilAborted(signal, () =>
+    watchKubernetesCollection(access.kubernetes, '/api/v1/nodes', signal, changes.note),
+  );
   while (!signal.aborted) {
     const { count } = changes;
     try {
@@ -43,7 +45,7 @@ async function writeGroups({ kubernetes, discovery }: ServicesAccess, signal: Ab
     [...groups].map(([service, hosts]) => [PLACEMENT_GROUPS_PREFIX + service, JSON.stringify(hosts)]),
   );
   await withDiscoveryEtcd(discovery, async (client) => {
-    const { entries } = await readPrefix(client, PLACEMENT_GROUPS_PREFIX);
+    const { entries } = await readEtcdKeysWithPrefix(client, PLACEMENT_GROUPS_PREFIX);
     const existing = new Map(entries.map(({ key, value }) => [key, value]));
     for (const [key, value] of wanted)
       if (existing.get(key) !== value) await client.put(key).value(value).exec();

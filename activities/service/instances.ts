@@ -4,7 +4,7 @@ import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts'
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
-import { probeInstance } from './probe-instance.ts';
+import { probeServiceInstance } from './probe-instance.ts';
 import { listInstancePods, type KubernetesClients, type InstancePod } from './stateful-sets.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
@@ -15,7 +15,7 @@ const MAX_RESTARTS = 3;
 /** How long image pull errors are tolerated, because a registry may be briefly unavailable. */
 const IMAGE_PULL_GRACE_MS = 20_000;
 
-export interface InstanceRange extends Pick<Generation, 'generation' | 'first' | 'count'> {
+export interface ServiceInstanceRange extends Pick<Generation, 'generation' | 'first' | 'count'> {
   readonly service: string;
 }
 
@@ -27,15 +27,15 @@ export interface InstanceRange extends Pick<Generation, 'generation' | 'first' |
  * @throws {NotYet} while an instance is not healthy yet
  * @throws {ZonewrightError} `GateFailed` if an instance is crash-looping or its image cannot be pulled
  */
-export async function requireHealthyInstances(
+export async function requireHealthyServiceInstances(
   cluster: KubernetesClients,
-  instances: InstanceRange,
+  instances: ServiceInstanceRange,
   health: HealthCheck,
   signal: AbortSignal,
   withEvents = true,
 ): Promise<void> {
   const pods = await requireRunning(cluster, instances, withEvents);
-  const answers = await Promise.all(pods.map((pod) => probeInstance(pod.ip, health, signal)));
+  const answers = await Promise.all(pods.map((pod) => probeServiceInstance(pod.ip, health, signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
   );
@@ -45,7 +45,7 @@ export async function requireHealthyInstances(
 
 async function requireRunning(
   cluster: KubernetesClients,
-  instances: InstanceRange,
+  instances: ServiceInstanceRange,
   withEvents: boolean,
 ): Promise<readonly InstancePod[]> {
   const { service, generation } = instances;

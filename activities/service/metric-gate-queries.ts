@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import { z } from 'zod';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { gateBoundText, type MetricGate } from '../../domain/services/spec/strategy.ts';
+import { formatMetricGateThreshold, type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { MetricGateAccess } from './access.ts';
 
@@ -37,7 +37,10 @@ export const metricGateQueries = (access: MetricGateAccess) => ({
       throw new NotYet(`no data for ${query}${all.length > 0 ? ': it is NaN' : ''}`, RETRY_DELAY_MS);
     const wrong = values.find((value) => (below === undefined ? value <= above : value >= below));
     if (wrong !== undefined)
-      throw new ZonewrightError('GateFailed', `${query} is ${wrong}, expected ${gateBoundText(gate)}`);
+      throw new ZonewrightError(
+        'GateFailed',
+        `${query} is ${wrong}, expected ${formatMetricGateThreshold(gate)}`,
+      );
   }),
 });
 

@@ -1,10 +1,10 @@
 import { DEFINITIONS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import { scrapeTargets, type PrometheusTargetGroup } from '../../domain/services/state/metrics-targets.ts';
-import { readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
+import { readEtcdKeysWithPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { ServicesAccess } from './access.ts';
-import { parseDefinitions } from './definitions.ts';
-import { connectCluster, listStatefulSets } from './stateful-sets.ts';
+import { parseServiceDefinitions } from './definitions.ts';
+import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 
 /** Lists the current scrape targets for the zone's Prometheus, based on each service's `monitoring_endpoints`. */
 export async function listScrapeTargets(
@@ -13,13 +13,16 @@ export async function listScrapeTargets(
   signal: AbortSignal,
 ): Promise<PrometheusTargetGroup[]> {
   const [definitions, routed] = await withDiscoveryEtcd(discovery, (client) =>
-    Promise.all([readPrefix(client, DEFINITIONS_PREFIX), readPrefix(client, SERVICES_PREFIX)]),
+    Promise.all([
+      readEtcdKeysWithPrefix(client, DEFINITIONS_PREFIX),
+      readEtcdKeysWithPrefix(client, SERVICES_PREFIX),
+    ]),
   );
-  const monitored = Object.entries(parseDefinitions(definitions.entries)).flatMap(([service, { metrics }]) =>
-    metrics === undefined ? [] : [{ service, metrics }],
+  const monitored = Object.entries(parseServiceDefinitions(definitions.entries)).flatMap(
+    ([service, { metrics }]) => (metrics === undefined ? [] : [{ service, metrics }]),
   );
   if (monitored.length === 0) return [];
-  const sets = await listStatefulSets(connectCluster(kubernetes, signal));
+  const sets = await listStatefulSets(connectKubernetesClients(kubernetes, signal));
   const recorded = monitored.map(({ service, metrics }) => {
     const generations = sets
       .filter((set) => set.service === service)

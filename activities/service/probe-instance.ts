@@ -11,7 +11,7 @@ const insecureAgent = new Agent({ connect: { rejectUnauthorized: false } });
  *
  * @returns why the instance is unhealthy, or `undefined` if it is healthy
  */
-export async function probeInstance(
+export async function probeServiceInstance(
   address: string,
   { type, secure, port, path, timeoutSeconds }: HealthCheck,
   signal: AbortSignal,

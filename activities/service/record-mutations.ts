@@ -21,9 +21,9 @@ import {
   type Revision,
   type Revisions,
 } from '../../domain/services/state/revisions.ts';
-import { servicesKey, servicesText } from '../../domain/services/spec/spec.ts';
-import { readStored } from '../../domain/store/formats.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import { servicesKey, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject, writeIfUnchanged } from '../cloud/store/objects.ts';
 import { planStore } from '../cloud/store/plans.ts';
 import { readActiveZoneState, readZoneServices, type ZoneServicesLocation } from '../cloud/store/services.ts';
@@ -38,7 +38,7 @@ export interface ServicesRecordUpdate extends ZoneServicesLocation {
 }
 
 /** Updates a zone's services record. Users and planners read it, but the cluster is the source of truth. */
-export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   /** Updates the recorded placement of services whose worker nodes have been removed. */
   'services.moved': asActivity(
     'record the service placement',
@@ -63,7 +63,9 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
       const signal = Context.current().cancellationSignal;
       const readState = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
       const [old, next] = await Promise.all([readState(from), readState(to)]);
-      const { digest, text } = servicesText(withOAuth2ClientVersions(next, recordedServiceSpecs(old)));
+      const { digest, text } = serializeServicesSpec(
+        withOAuth2ClientVersions(next, recordedServiceSpecs(old)),
+      );
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);
       return digest;
     },
@@ -110,7 +112,7 @@ async function addRevision(
 ): Promise<void> {
   const key = { bucket, key: revisionsKey(zone, service) };
   const found = await readObject(s3, key, Context.current().cancellationSignal, MAX_REVISIONS_BYTES);
-  const stored = found && readStored(revisionsSchema, found.text, `revisions "${key.key}"`);
+  const stored = found && parseStoredJsonText(revisionsSchema, found.text, `revisions "${key.key}"`);
   const before = currentRevisions(zoneCreatedAt, stored);
   const revisions = withRevision(before, { spec, version, actor, reason, operation, at });
   if (revisions === before) return;

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
 import {
   readServicesSpecOrThrow,
@@ -9,7 +9,7 @@ import {
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-type Aws = Pick<Clients, 'ec2' | 's3'>;
+type Aws = Pick<WorkerAwsClients, 'ec2' | 's3'>;
 
 /**
  * Throws if the zone's borders are too old for the running service operation. Service operations call a border before

@@ -2,7 +2,7 @@ import type { V1StatefulSet } from '@kubernetes/client-node';
 import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import {
   SERVICES_NAMESPACE,
   OPERATION_ANNOTATION,
@@ -17,7 +17,7 @@ import { remainingReplicas, listPodsToRemove, deregisterAndDrain } from './scale
 import { outdatedRouters, type ServiceRouting } from './routing.ts';
 import {
   patchStatefulSet,
-  connectCluster,
+  connectKubernetesClients,
   SCALED_UP_ANNOTATION,
   listInstancePods,
   creatorOperationId,
@@ -42,7 +42,7 @@ export function serviceGenerationHandler(
 ): ResourceHandler<Plan, Ref> {
   return {
     async describe(plan, { owner, signal }) {
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return [];
       const mismatch = describeDifferences({
@@ -59,14 +59,14 @@ export function serviceGenerationHandler(
       body.metadata = Object.assign(body.metadata ?? {}, {
         annotations: { [OPERATION_ANNOTATION]: owner.operation },
       });
-      const { apps } = connectCluster(access.kubernetes, signal);
+      const { apps } = connectKubernetesClients(access.kubernetes, signal);
       const created = await apps.createNamespacedStatefulSet({ namespace: SERVICES_NAMESPACE, body });
       return { id: created.metadata?.uid ?? '' };
     },
 
     async remove(_ref, plan, { signal }) {
       if (!plan) return;
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
       if (!set.isLeaving) await deregisterAndDrain(cluster, access, plan, set, pollMs);
@@ -97,7 +97,7 @@ export function serviceScaleUpHandler(
   return {
     async describe(plan, { owner, signal }) {
       const set = await readStatefulSet(
-        connectCluster(access.kubernetes, signal),
+        connectKubernetesClients(access.kubernetes, signal),
         plan.service,
         plan.generation,
       );
@@ -106,14 +106,14 @@ export function serviceScaleUpHandler(
     },
 
     async create(plan, { owner, signal }) {
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const { service, generation, first } = plan;
       const name = statefulSetName(service, generation);
       const set = await readStatefulSet(cluster, service, generation);
       if (!set || set.replicas !== remainingReplicas(set, { first }))
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot add ${instancesText(service, plan)}: "${name}" has ${set?.replicas ?? 'no'} instances`,
+          `Cannot add ${formatServiceInstanceRange(service, plan)}: "${name}" has ${set?.replicas ?? 'no'} instances`,
         );
       const annotations = {
         [batchAnnotationKey(SCALED_UP_ANNOTATION, plan)]: owner.operation,
@@ -125,7 +125,7 @@ export function serviceScaleUpHandler(
 
     async remove(ref, plan, { signal }) {
       if (!plan) return;
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
       await deregisterAndDrain(cluster, access, plan, set, pollMs);
@@ -134,7 +134,7 @@ export function serviceScaleUpHandler(
       const pods = await listPodsToRemove(cluster, set, plan);
       if (pods.length > 0)
         throw new NotYet(
-          `waiting until ${pods.length} of ${instancesText(plan.service, plan)} have terminated`,
+          `waiting until ${pods.length} of ${formatServiceInstanceRange(plan.service, plan)} have terminated`,
           pollMs,
         );
       const annotations = {
@@ -158,7 +158,7 @@ export function serviceDeregistrationHandler(
   return {
     async describe(plan, { owner, signal }) {
       const set = await readStatefulSet(
-        connectCluster(access.kubernetes, signal),
+        connectKubernetesClients(access.kubernetes, signal),
         plan.service,
         plan.generation,
       );
@@ -167,14 +167,14 @@ export function serviceDeregistrationHandler(
     },
 
     async create(plan, { owner, signal }) {
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const { service, generation, keep } = plan;
       const name = statefulSetName(service, generation);
       const set = await readStatefulSet(cluster, service, generation);
       if (!set)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot deregister ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
+          `Cannot deregister ${formatServiceInstanceRange(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
       requireSafeToDeregister(
         service,
@@ -192,7 +192,7 @@ export function serviceDeregistrationHandler(
 
     /** Deregisters every pod that is still registered, including any that a crashed attempt missed. */
     async complete(ref, plan, { owner, signal }) {
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       const pods = set ? await listPodsToRemove(cluster, set, plan) : [];
       const others = pods.filter(({ isWithdrawn, isLeaving }) => !isWithdrawn && !isLeaving);
@@ -202,7 +202,7 @@ export function serviceDeregistrationHandler(
 
     async remove(ref, plan, { signal }) {
       if (!plan) return;
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
       const [withdrawing, returning] = annotationKeys(plan);
@@ -250,7 +250,7 @@ async function reregisterPods(
 /** Returns the wait reason until as many instances are registered as before and every router has loaded them. */
 function reregistrationWaitReason(plan: DeregistrationPlan, routing: ServiceRouting): string | undefined {
   const back = instanceNumbers(plan).filter((number) => routing.hosts.has(number)).length;
-  const text = instancesText(plan.service, plan);
+  const text = formatServiceInstanceRange(plan.service, plan);
   if (back < plan.announced)
     return `waiting until ${plan.announced} of ${text} are registered again (currently ${back}; the annotation ${DEREGISTERED_ANNOTATION} has been removed)`;
   const late = outdatedRouters(routing);
@@ -265,7 +265,7 @@ export function serviceScaleDownHandler(
   return {
     async describe(plan, { owner, signal }) {
       const set = await readStatefulSet(
-        connectCluster(access.kubernetes, signal),
+        connectKubernetesClients(access.kubernetes, signal),
         plan.service,
         plan.generation,
       );
@@ -274,7 +274,7 @@ export function serviceScaleDownHandler(
     },
 
     async create(plan, { owner, signal }) {
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const { service, generation } = plan;
       const routing = await readEffectiveRouting(access, service);
       requireRoutingNotFrozen(service, routing);
@@ -283,7 +283,7 @@ export function serviceScaleDownHandler(
       if (!set)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot stop ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
+          `Cannot stop ${formatServiceInstanceRange(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
       const pods = await listPodsToRemove(cluster, set, plan);
       const open = pods.filter(({ number, isWithdrawn }) => !isWithdrawn || routing.hosts.has(number));
@@ -301,7 +301,7 @@ export function serviceScaleDownHandler(
 
     /** Waits until all the pods to stop are terminating. That is irreversible, so it does not wait for them to exit. */
     async complete(ref, plan, { signal }) {
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       const open = set
         ? (await listPodsToRemove(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving)
@@ -317,7 +317,7 @@ export function serviceScaleDownHandler(
     /** Scales back up. If the whole generation had stopped, the new pods start deregistered. */
     async remove(ref, plan, { signal }) {
       if (!plan) return;
-      const cluster = connectCluster(access.kubernetes, signal);
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
       const { service, generation, up } = plan;
       const set = await readStatefulSet(cluster, service, generation);
       if (!set) return;
@@ -329,7 +329,7 @@ export function serviceScaleDownHandler(
       const back = pods.filter(({ isUp, isLeaving }) => isUp && !isLeaving).length;
       if (back < up)
         throw new NotYet(
-          `waiting until ${up} of ${instancesText(service, plan)} are running again (currently ${back})`,
+          `waiting until ${up} of ${formatServiceInstanceRange(service, plan)} are running again (currently ${back})`,
           pollMs,
         );
       await patchStatefulSet(cluster, ref.id, {

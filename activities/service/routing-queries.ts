@@ -1,17 +1,17 @@
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
-import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { sendHeartbeat, lastHeartbeatDetails } from '../runtime/heartbeat.ts';
 import type { ServicesAccess } from './access.ts';
-import type { InstanceRange } from './instances.ts';
+import type { ServiceInstanceRange } from './instances.ts';
 import { checkDrainProgress } from './draining.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
-import { outdatedRouters, isRegisteredAt, type ServiceRouting } from './routing.ts';
+import { outdatedRouters, registeredAddressMatchesPodIp, type ServiceRouting } from './routing.ts';
 import { readEffectiveRouting } from './current-routing.ts';
-import { pollOnChanges } from './watch-changes.ts';
-import { connectCluster, listInstancePods } from './stateful-sets.ts';
+import { retryCheckOnServiceChanges } from './watch-changes.ts';
+import { connectKubernetesClients, listInstancePods } from './stateful-sets.ts';
 
 const DELAY_MS = 1_000;
 
@@ -30,7 +30,7 @@ export interface RegistrationWaitResult extends RouterWaitResult {
 
 interface ConnectionDrainInput {
   readonly service: string;
-  readonly going: readonly Pick<InstanceRange, 'first' | 'count'>[];
+  readonly going: readonly Pick<ServiceInstanceRange, 'first' | 'count'>[];
   readonly drainSeconds: number;
 }
 interface ConnectionDrainResult {
@@ -41,12 +41,12 @@ interface ConnectionDrainResult {
 
 /** Activities that wait for instances to register in discovery and for routers to load the changes. */
 export const serviceRoutingQueries = (access: ServicesAccess) => {
-  const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
+  const cluster = () => connectKubernetesClients(access.kubernetes, Context.current().cancellationSignal);
   const routed = (
     service: string,
     because: (routing: ServiceRouting) => string | undefined | Promise<string | undefined>,
   ): Promise<RouterWaitResult> =>
-    pollOnChanges(access, async () => {
+    retryCheckOnServiceChanges(access, async () => {
       const routing = await readEffectiveRouting(access, service);
       const { revision, frozenSince } = routing;
       if (frozenSince !== undefined) return { revision, frozenSince };
@@ -62,7 +62,9 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       readEffectiveRouting(access, service),
     ]);
     const serving = pods.filter(({ isUp, isLeaving, isWithdrawn }) => isUp && !isLeaving && !isWithdrawn);
-    const missing = serving.filter(({ number, ip }) => !isRegisteredAt(ip, routing.hosts.get(number)));
+    const missing = serving.filter(
+      ({ number, ip }) => !registeredAddressMatchesPodIp(ip, routing.hosts.get(number)),
+    );
     if (missing.length > 0)
       throw new NotYet(
         `waiting until ${missing.map(({ name }) => name).join(', ')} are registered`,
@@ -98,16 +100,16 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       async ({
         atLeast,
         ...instances
-      }: InstanceRange & { readonly atLeast: number }): Promise<RegistrationWaitResult> => {
+      }: ServiceInstanceRange & { readonly atLeast: number }): Promise<RegistrationWaitResult> => {
         const { service } = instances;
         const result = await routed(service, async ({ hosts, unreached }) => {
           const pods = await listInstancePods(cluster(), service);
           const own = pods
-            .filter(({ number, ip }) => isRegisteredAt(ip, hosts.get(number)))
+            .filter(({ number, ip }) => registeredAddressMatchesPodIp(ip, hosts.get(number)))
             .map(({ number }) => number);
           const registered = instanceNumbers(instances).filter((number) => own.includes(number)).length;
           if (registered >= atLeast) return unreached;
-          return `waiting until ${atLeast} of ${instancesText(service, instances)} are registered (currently ${registered})`;
+          return `waiting until ${atLeast} of ${formatServiceInstanceRange(service, instances)} are registered (currently ${registered})`;
         });
         const { generations } = await describeService(access, service, Context.current().cancellationSignal);
         return { ...result, generations };
@@ -129,7 +131,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
         readonly services: readonly string[];
         readonly routed?: boolean;
       }) => {
-        await pollOnChanges(access, () =>
+        await retryCheckOnServiceChanges(access, () =>
           Promise.all(services.map((service) => requireRegistered(service, isRouted === true))),
         );
       },
@@ -139,7 +141,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     'services.routed': asActivity(
       'wait for services',
       async ({ strength }: { readonly strength: Readonly<Record<string, number>> }) => {
-        await pollOnChanges(access, async () => {
+        await retryCheckOnServiceChanges(access, async () => {
           const short = await Promise.all(
             Object.entries(strength).map(([service, atLeast]) => missing(service, atLeast)),
           );
@@ -156,7 +158,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     'service.drained': asActivity(
       'drain connections',
       ({ service, going, drainSeconds }: ConnectionDrainInput): Promise<ConnectionDrainResult> =>
-        pollOnChanges(access, async () => {
+        retryCheckOnServiceChanges(access, async () => {
           const routing = await readEffectiveRouting(access, service);
           const { frozenSince } = routing;
           if (frozenSince !== undefined) return { cut: [], frozenSince };

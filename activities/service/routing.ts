@@ -3,7 +3,7 @@ import { routeMatchesDefinition } from '../../domain/discovery/claims.ts';
 import {
   BORDERS_PREFIX,
   ROUTING_CHANGED_KEY,
-  definitionKey,
+  routingDefinitionKey,
   prefixRangeEnd,
   staleRoutesKey,
   NODE_ROUTER_REPORTS_PREFIX,
@@ -61,7 +61,7 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
       exactly(staleRoutesKey(service)),
       etcdPrefixRange(BORDERS_PREFIX),
       etcdPrefixRange(ROUTER_REPORTS_PREFIX),
-      exactly(definitionKey(service)),
+      exactly(routingDefinitionKey(service)),
       exactly(ROUTING_PROBLEMS_KEY),
       etcdPrefixRange(NODE_ROUTER_REPORTS_PREFIX),
     ];
@@ -112,7 +112,7 @@ function portConflict(
 /** Explains why routers lack a service's definition, from the problems that the discovery projector has reported. */
 function reasonOf(service: string, problems = '[]'): string {
   const known = skippedKeySchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
-  const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
+  const own = known.filter(({ key }) => key === routingDefinitionKey(service)).map(({ reason }) => reason);
   const why = own.join('; ') || 'the border agent has not written the definition to the routing table yet';
   return `waiting until HAProxy routers load the definition of "${service}": ${why}`;
 }
@@ -121,7 +121,7 @@ const lastOf = (key: Buffer | string): string => key.toString().split('/').at(-1
 
 function definitionOf(service: string, text: string): RoutingDefinition {
   const value = parseJsonOrText(text);
-  const what = `definition "${definitionKey(service)}"`;
+  const what = `definition "${routingDefinitionKey(service)}"`;
   refuseNewerFormat(value, what);
   return parse(definitionSchema, value, what);
 }
@@ -148,7 +148,8 @@ function sinceOf(text: string): string {
 }
 
 /** Returns true if the registered address is the pod's IP. A node could register an instance that it does not run. */
-export const isRegisteredAt = (ip: string, host: string | undefined): boolean => host?.split(':')[0] === ip;
+export const registeredAddressMatchesPodIp = (ip: string, host: string | undefined): boolean =>
+  host?.split(':')[0] === ip;
 
 /** Returns a message for each router that has not loaded the current revision. */
 export const outdatedRouters = ({ revision, routers }: ServiceRouting): string[] =>

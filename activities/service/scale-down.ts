@@ -4,7 +4,7 @@ import { UNROUTED_ANNOTATION, setPodDeregistered } from '../cloud/kubernetes/pod
 import type { ServicesAccess } from './access.ts';
 import { checkDrainProgress } from './draining.ts';
 import { requireSafeToDeregister } from './guards.ts';
-import type { InstanceRange } from './instances.ts';
+import type { ServiceInstanceRange } from './instances.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import {
   patchStatefulSet,
@@ -15,7 +15,7 @@ import {
 } from './stateful-sets.ts';
 
 /** Instances to remove: a whole generation, or its highest-numbered instances. */
-export interface ScaleDownPlan extends InstanceRange {
+export interface ScaleDownPlan extends ServiceInstanceRange {
   /** Minimum number of other instances that must be registered before these are deregistered. */
   readonly keep: number;
   readonly drainSeconds: number;
@@ -24,14 +24,14 @@ export interface ScaleDownPlan extends InstanceRange {
 /** Returns the StatefulSet's replica count after removing all instances from number `leaving.first` on. */
 export const remainingReplicas = (
   { first }: Pick<ServiceStatefulSet, 'first'>,
-  leaving: Pick<InstanceRange, 'first'>,
+  leaving: Pick<ServiceInstanceRange, 'first'>,
 ): number => leaving.first - first;
 
 /** Lists the pods from number `leaving.first` on. If the whole generation is removed, lists all its pods. */
 export async function listPodsToRemove(
   cluster: KubernetesClients,
   set: Pick<ServiceStatefulSet, 'first'>,
-  leaving: InstanceRange,
+  leaving: ServiceInstanceRange,
 ) {
   const pods = await listInstancePods(cluster, leaving.service, leaving.generation);
   return remainingReplicas(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);

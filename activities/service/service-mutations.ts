@@ -8,14 +8,14 @@ import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
 import { finalizeDisruptionBudget } from './disruption-budget-handler.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
-import { requireHealthyInstances, type InstanceRange } from './instances.ts';
-import { deleteCoordinationData, writeDefinition } from './definitions.ts';
+import { requireHealthyServiceInstances, type ServiceInstanceRange } from './instances.ts';
+import { deleteServiceEtcdUserAndKeys, writeOrDeleteServiceDefinition } from './definitions.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { remainingReplicas } from './scale-down.ts';
-import { pollOnChanges } from './watch-changes.ts';
+import { retryCheckOnServiceChanges } from './watch-changes.ts';
 import {
   patchStatefulSet,
-  connectCluster,
+  connectKubernetesClients,
   listStatefulSets,
   readStatefulSet,
   clearUndoAnnotations,
@@ -23,12 +23,12 @@ import {
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
-  const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
+  const cluster = () => connectKubernetesClients(access.kubernetes, Context.current().cancellationSignal);
   return {
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
-      async ({ health, ...instances }: InstanceRange & { readonly health: HealthCheck }) => {
+      async ({ health, ...instances }: ServiceInstanceRange & { readonly health: HealthCheck }) => {
         const { service, generation, first, count } = instances;
         const set = await readStatefulSet(cluster(), service, generation);
         if (!set)
@@ -39,8 +39,8 @@ export const serviceMutations = (access: ServicesAccess) => {
         const replicas = remainingReplicas(set, { first }) + count;
         if (set.replicas < replicas) await patchStatefulSet(cluster(), set.name, { replicas });
         const { cancellationSignal } = Context.current();
-        await pollOnChanges(access, (isLast) =>
-          requireHealthyInstances(cluster(), instances, health, cancellationSignal, isLast),
+        await retryCheckOnServiceChanges(access, (isLast) =>
+          requireHealthyServiceInstances(cluster(), instances, health, cancellationSignal, isLast),
         );
       },
     ),
@@ -48,7 +48,8 @@ export const serviceMutations = (access: ServicesAccess) => {
     /** Deletes the service's definition, so routers drop the service even if instances are still registered. */
     'service.undefine': asActivity(
       'delete the service definition',
-      ({ service }: { readonly service: string }) => writeDefinition(access.discovery, service, undefined),
+      ({ service }: { readonly service: string }) =>
+        writeOrDeleteServiceDefinition(access.discovery, service, undefined),
     ),
 
     /** Scales all the service's StatefulSets to zero. Fails if any instance is still routed. */
@@ -99,7 +100,7 @@ export const serviceMutations = (access: ServicesAccess) => {
           await patchStatefulSet(api, changed.name, { annotations: clearUndoAnnotations(changed) });
         if (minAvailable !== undefined) return finalizeDisruptionBudget(api, service, minAvailable);
         await applyPlacement(api, service, undefined);
-        await deleteCoordinationData(access.discovery, service);
+        await deleteServiceEtcdUserAndKeys(access.discovery, service);
         await openPortOnWorkerNodes(api, service, undefined);
         await undefinedIf404(
           api.policy.deleteNamespacedPodDisruptionBudget({ name: service, namespace: SERVICES_NAMESPACE }),

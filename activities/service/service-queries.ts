@@ -2,18 +2,22 @@ import { Context } from '@temporalio/activity';
 import { truncate } from '../../domain/text/truncate.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import { instancesText, instanceNumbers, type InstanceState } from '../../domain/services/state/instances.ts';
+import {
+  formatServiceInstanceRange,
+  instanceNumbers,
+  type InstanceState,
+} from '../../domain/services/state/instances.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
-import { probeInstance } from './probe-instance.ts';
-import { pollOnChanges } from './watch-changes.ts';
+import { probeServiceInstance } from './probe-instance.ts';
+import { retryCheckOnServiceChanges } from './watch-changes.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
-import type { InstanceRange } from './instances.ts';
-import { isRegisteredAt } from './routing.ts';
-import { connectCluster, listInstancePods } from './stateful-sets.ts';
+import type { ServiceInstanceRange } from './instances.ts';
+import { registeredAddressMatchesPodIp } from './routing.ts';
+import { connectKubernetesClients, listInstancePods } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { metricGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
@@ -45,7 +49,7 @@ export const serviceQueries = (access: ServicesAccess) => ({
     'wait for instances to register',
     async ({ service }: { readonly service: string }): Promise<ServiceDescription> => {
       const { cancellationSignal } = Context.current();
-      return pollOnChanges(access, async () => {
+      return retryCheckOnServiceChanges(access, async () => {
         const found = await describeService(access, service, cancellationSignal);
         if (found.frozenSince === undefined) return found;
         throw new NotYet(
@@ -67,7 +71,7 @@ const MAX_REASON_LENGTH = 200;
 /** Activities that report on a service's instances, or wait for them to terminate or stay healthy. */
 const serviceInstanceQueries = (access: ServicesAccess) => {
   const signalOf = () => Context.current().cancellationSignal;
-  const cluster = () => connectCluster(access.kubernetes, signalOf());
+  const cluster = () => connectKubernetesClients(access.kubernetes, signalOf());
   return {
     /** Returns the current status of each instance, for display. */
     'service.instances': asActivity(
@@ -86,7 +90,7 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
             address: pod.ip,
             healthy: pod.isUp,
             restarts: pod.restarts,
-            routed: isRegisteredAt(pod.ip, routing.hosts.get(pod.number)),
+            routed: registeredAddressMatchesPodIp(pod.ip, routing.hosts.get(pod.number)),
             ...(pod.isUp ? {} : { because: truncate(await whyPodIsDown(api.core, pod), MAX_REASON_LENGTH) }),
           })),
         );
@@ -96,8 +100,8 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
     /** Waits until the instances' pods are gone. */
     'service.stopped': asActivity(
       'wait for instances to terminate',
-      async ({ service, generation, first }: InstanceRange) => {
-        await pollOnChanges(access, async () => {
+      async ({ service, generation, first }: ServiceInstanceRange) => {
+        await retryCheckOnServiceChanges(access, async () => {
           const all = await listInstancePods(cluster(), service, generation);
           const pods = all.filter(({ number }) => number >= first);
           if (pods.length > 0)
@@ -116,13 +120,13 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
         until,
         health,
         ...instances
-      }: InstanceRange & { readonly until: string; readonly health: HealthCheck }) => {
-        await pollOnChanges(access, async () => {
+      }: ServiceInstanceRange & { readonly until: string; readonly health: HealthCheck }) => {
+        await retryCheckOnServiceChanges(access, async () => {
           await requireSteady(access, instances, health, signalOf());
           const leftMs = Date.parse(until) - temporalNow();
           if (leftMs > 0)
             throw new NotYet(
-              `watching ${instancesText(instances.service, instances)} until ${formatTime(until)}`,
+              `watching ${formatServiceInstanceRange(instances.service, instances)} until ${formatTime(until)}`,
               Math.min(DELAY_MS, leftMs),
             );
         });
@@ -133,23 +137,23 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
 
 async function requireSteady(
   access: ServicesAccess,
-  instances: InstanceRange,
+  instances: ServiceInstanceRange,
   health: HealthCheck,
   signal: AbortSignal,
 ): Promise<void> {
   const { service, generation } = instances;
   const [pods, routing] = await Promise.all([
-    listInstancePods(connectCluster(access.kubernetes, signal), service, generation),
+    listInstancePods(connectKubernetesClients(access.kubernetes, signal), service, generation),
     readEffectiveRouting(access, service),
   ]);
-  const answers = await Promise.all(pods.map(({ ip }) => probeInstance(ip, health, signal)));
+  const answers = await Promise.all(pods.map(({ ip }) => probeServiceInstance(ip, health, signal)));
   const unregistered = instanceNumbers(instances).filter((number) => !routing.hosts.has(number));
   const unhealthy = pods.flatMap(({ number }, at) =>
     answers[at] === undefined ? [] : [`@${number}: ${answers[at]}`],
   );
   if (routing.frozenSince === undefined && unregistered.length + unhealthy.length === 0) return;
   throw new NotYet(
-    `watching ${instancesText(service, instances)}: ${[
+    `watching ${formatServiceInstanceRange(service, instances)}: ${[
       ...(routing.frozenSince === undefined
         ? []
         : [`the service has lost all its registrations in service discovery (since ${routing.frozenSince})`]),

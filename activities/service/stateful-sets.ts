@@ -70,7 +70,7 @@ export interface StatefulSetPatch {
 }
 
 export type KubernetesClients = ReturnType<typeof connectKubernetes>;
-export const connectCluster = (access: KubernetesAccess, signal: AbortSignal): KubernetesClients =>
+export const connectKubernetesClients = (access: KubernetesAccess, signal: AbortSignal): KubernetesClients =>
   connectKubernetes(access, signal);
 
 export async function readStatefulSet(

@@ -10,8 +10,8 @@ import {
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { openEtcd } from '../cloud/etcd/client.ts';
-import { watchList } from '../cloud/kubernetes/client.ts';
+import { connectToRespondingEtcdVoters } from '../cloud/etcd/client.ts';
+import { watchKubernetesCollection } from '../cloud/kubernetes/client.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
@@ -71,7 +71,7 @@ interface SharedWatch {
 const watches = new Map<string, SharedWatch>();
 
 /** Runs `run` with a shared watch on service pods and discovery keys, which stays open briefly afterwards. */
-export async function withServiceWatch<T>(
+export async function withServiceChangeEvents<T>(
   access: ServicesAccess,
   run: (changes: ChangeCounter) => Promise<T>,
 ): Promise<T> {
@@ -96,13 +96,18 @@ function listen({ kubernetes, discovery }: ServicesAccess): SharedWatch {
   const changes = new ChangeCounter();
   const stopping = new AbortController();
   const { signal } = stopping;
-  void keepWatching(signal, () => watchList(kubernetes, INSTANCES, signal, changes.note));
-  void keepWatching(signal, () => watchKeys(discovery, signal, changes.note));
+  void restartWatchUntilAborted(signal, () =>
+    watchKubernetesCollection(kubernetes, INSTANCES, signal, changes.note),
+  );
+  void restartWatchUntilAborted(signal, () => watchKeys(discovery, signal, changes.note));
   return { changes, stopping, users: 0 };
 }
 
 /** Restarts a watch whenever it ends. Errors are ignored, because waiters also poll. */
-export async function keepWatching(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
+export async function restartWatchUntilAborted(
+  signal: AbortSignal,
+  watch: () => Promise<void>,
+): Promise<void> {
   while (!signal.aborted) {
     await watch().catch(() => undefined);
     await sleep(RECONNECT_MS, undefined, { signal }).catch(() => undefined);
@@ -115,7 +120,7 @@ async function watchKeys(
   signal: AbortSignal,
   onChange: () => void,
 ): Promise<void> {
-  const client = await openEtcd(discovery);
+  const client = await connectToRespondingEtcdVoters(discovery);
   const watchers = WATCHED.map((prefix) => client.watch().prefix(prefix).watcher());
   try {
     await new Promise<void>((resolve, reject) => {
@@ -150,11 +155,11 @@ const DEADLINE_MARGIN_MS = 900;
  * @param check throws `NotYet`, with the maximum pause, until it succeeds. Only the last call's message is shown.
  * @throws {NotYet} from the last check, when the attempt's time is up
  */
-export const pollOnChanges = <T>(
+export const retryCheckOnServiceChanges = <T>(
   access: ServicesAccess,
   check: (isLast: boolean) => Promise<T>,
 ): Promise<T> =>
-  withServiceWatch(access, async (changes) => {
+  withServiceChangeEvents(access, async (changes) => {
     const { cancellationSignal: signal, info } = Context.current();
     const end = temporalNow() + (access.attemptMs ?? ATTEMPT_MS);
     const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - DEADLINE_MARGIN_MS;
@@ -178,14 +183,14 @@ export const pollOnChanges = <T>(
     }
   });
 
-/** Wraps a handler so its methods wait with `pollOnChanges`. They must be safe to repeat after throwing `NotYet`. */
-export const withChangePolling = <Plan, Ref>(
+/** Wraps a handler so its methods wait with `retryCheckOnServiceChanges`. They must be safe to repeat after throwing `NotYet`. */
+export const withRetryOnServiceChanges = <Plan, Ref>(
   access: ServicesAccess,
   handler: ResourceHandler<Plan, Ref>,
 ): ResourceHandler<Plan, Ref> => ({
   ...handler,
-  create: (...args) => pollOnChanges(access, () => handler.create(...args)),
+  create: (...args) => retryCheckOnServiceChanges(access, () => handler.create(...args)),
   complete: (ref, ...args) =>
-    pollOnChanges(access, async () => (await handler.complete?.(ref, ...args)) ?? ref),
-  remove: (...args) => pollOnChanges(access, () => handler.remove(...args)),
+    retryCheckOnServiceChanges(access, async () => (await handler.complete?.(ref, ...args)) ?? ref),
+  remove: (...args) => retryCheckOnServiceChanges(access, () => handler.remove(...args)),
 });

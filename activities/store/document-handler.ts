@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isBackupKey } from '../../domain/etcd/backup.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
   attemptThatWroteObject,
-  deleteVersion,
+  deleteS3ObjectVersion,
   ownsObject,
   putObject,
   readObject,
@@ -21,7 +21,7 @@ export interface StoreSettings {
 
 /** Handler for JSON documents in the zone store. The object's metadata identifies the step that wrote it. */
 export const storeDocumentHandler = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   { bucket }: StoreSettings,
 ): ResourceHandler<PlanOf<'store-document'>, RefOf<'store-document'>> => ({
   async describe(plan, { owner, signal }) {
@@ -44,7 +44,7 @@ export const storeDocumentHandler = (
   },
 
   async remove(ref, plan, { signal }) {
-    await deleteVersion(s3, { bucket: plan?.bucket ?? bucket, key: ref.id }, ref.versionId, signal);
+    await deleteS3ObjectVersion(s3, { bucket: plan?.bucket ?? bucket, key: ref.id }, ref.versionId, signal);
   },
 
   async leftovers(scope, { signal }) {

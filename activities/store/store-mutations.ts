@@ -1,14 +1,14 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { operationFolder, pageKey, type TextPageId } from '../../domain/store/operation-text.ts';
+import { operationFolder, storeKeyOfTextPage, type TextPageId } from '../../domain/store/operation-text.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
-import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
+import { storePrefixesWrittenByMachines } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
-import { deletePrefixes, putObject, putOnce } from '../cloud/store/objects.ts';
+import { deletePrefixes, putObject, putS3DocumentIfAbsent } from '../cloud/store/objects.ts';
 import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -19,7 +19,7 @@ export interface PurgeMachineFoldersInput {
   readonly prefixes: readonly string[];
 }
 
-export interface WritePageInput extends TextPageId {
+export interface WriteTextPageInput extends TextPageId {
   readonly text: string;
 }
 
@@ -34,7 +34,7 @@ export interface WriteOperationRecordInput {
 
 /** Activities that write operation data to the zone store and delete machine data from it. */
 export const storeMutations = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   { bucket: zoneStore }: Pick<ActivitySettings, 'bucket'>,
   texts = planStore(s3, zoneStore),
 ) => ({
@@ -49,7 +49,7 @@ export const storeMutations = (
       const name = { bucket: zoneStore, key: manifestKey(zone) };
       await assertMayMutate('DeleteObject', name.key);
       const { manifest } = await readManifestOrThrow(s3, name, signal);
-      const folders = machineStorePrefixes(zone, manifest.made);
+      const folders = storePrefixesWrittenByMachines(zone, manifest.made);
       const others = prefixes.filter((prefix) => !folders.some((folder) => prefix.startsWith(folder)));
       if (others.length > 0)
         throw new ZonewrightError(
@@ -63,8 +63,8 @@ export const storeMutations = (
   ),
 
   /** Stores one page of a text that is too large for a Temporal payload. Overwrites an existing page. */
-  'page.write': asActivity('store operation data', async ({ text, ...page }: WritePageInput) => {
-    const name = { bucket: zoneStore, key: pageKey(page) };
+  'page.write': asActivity('store operation data', async ({ text, ...page }: WriteTextPageInput) => {
+    const name = { bucket: zoneStore, key: storeKeyOfTextPage(page) };
     const signal = Context.current().cancellationSignal;
     await putObject(s3, name, text, undefined, { signal, metadata: FORMAT_METADATA });
   }),
@@ -86,7 +86,7 @@ export const storeMutations = (
     for (let n = number ?? 1; ; n++) {
       const name = { bucket: zoneStore, key: `${operationFolder(operation)}${n}.json` };
       try {
-        await putOnce(s3, name, content, FORMAT_METADATA);
+        await putS3DocumentIfAbsent(s3, name, content, FORMAT_METADATA);
         return { key: name.key };
       } catch (error) {
         const taken = error instanceof ZonewrightError && error.type === 'Conflict';

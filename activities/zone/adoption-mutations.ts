@@ -11,15 +11,15 @@ import {
   zoneWatchStartOptions,
   serializeZoneWatch,
 } from '../../domain/zone/operations/watch.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
-import { readSchedules, readWatchSettings } from '../cloud/store/schedules.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export interface RecreatedWatchAndSchedules {
+export interface RestoredZoneAutomation {
   /** True if the zone's ZoneWatch workflow was restarted. */
   readonly watched: boolean;
   /** Ids of the schedules that were recreated. */
@@ -33,7 +33,7 @@ interface WatchInput extends Pick<ZoneSpec, 'selfReplace'> {
 
 /** Activities that manage a zone's ZoneWatch workflow and Temporal schedules, and recreate them if they were lost. */
 export const adoptionMutations = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
@@ -79,10 +79,10 @@ export const adoptionMutations = (
     }: {
       readonly zone: string;
       readonly environment: string;
-    }): Promise<RecreatedWatchAndSchedules> => {
+    }): Promise<RestoredZoneAutomation> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
-      const watch = await readWatchSettings(s3, bucket, zone, signal);
+      const watch = await readZoneWatchSettings(s3, bucket, zone, signal);
       const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
       if (watched) {
         await assertMayMutate('StartWorkflowExecution');

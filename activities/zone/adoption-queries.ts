@@ -1,10 +1,14 @@
 import { Context } from '@temporalio/activity';
 import type { Kind } from '../../domain/resources/index.ts';
-import { TAG_LISTABLE_KINDS, planAdoption, type AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
+import {
+  RESOURCE_KINDS_LISTABLE_BY_TAG,
+  planAdoption,
+  type AdoptionPlan,
+} from '../../domain/zone/operations/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
-import { readSchedules, readWatchSettings } from '../cloud/store/schedules.ts';
+import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -19,7 +23,7 @@ export interface ZoneToAdopt {
 }
 
 export const adoptionQueries = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   handlers: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
@@ -28,13 +32,13 @@ export const adoptionQueries = (
     'find the zone',
     async ({ zone, environment, remove }: ZoneToAdopt): Promise<AdoptionPlan> => {
       const signal = Context.current().cancellationSignal;
-      const wanted = { scope: { zone, environment }, kinds: TAG_LISTABLE_KINDS as Kind[] };
+      const wanted = { scope: { zone, environment }, kinds: RESOURCE_KINDS_LISTABLE_BY_TAG as Kind[] };
       const unreadable: string[] = [];
       const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
         readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal),
         readLockRecord(s3, bucket, zone, signal),
         findLeftovers(handlers, wanted, signal),
-        readWatchSettings(s3, bucket, zone, signal),
+        readZoneWatchSettings(s3, bucket, zone, signal),
         readSchedules(s3, bucket, [zone, environment], signal, ({ message }) => unreadable.push(message)),
       ]);
       const listed = items.map((item) => toRemainingResource(item));

@@ -1,10 +1,10 @@
 import { Context } from '@temporalio/activity';
 import { readFile } from 'node:fs/promises';
 import { parseAllDocuments } from 'yaml';
-import { dnsService } from '../../domain/zone/layout/cluster-dns.ts';
+import { kubeDnsService } from '../../domain/zone/layout/cluster-dns.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
+import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 const FOLDER = '/usr/share/zonewright/bootstrap';
@@ -14,10 +14,10 @@ const FILES = ['operators.yaml', 'dns.yaml'];
 export const bootstrapMutations = (access: KubernetesAccess) => ({
   /** Applies the cluster DNS and user RBAC manifests from the border's image. Zones created by 0.1.0 lack them. */
   'cluster.bootstrap': asActivity('install cluster DNS', async ({ dnsIp }: { readonly dnsIp: string }) => {
-    const api = objectsApi(access, Context.current().cancellationSignal);
+    const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
     for (const file of FILES)
       for (const document of parseAllDocuments(await readFile(`${FOLDER}/${file}`, 'utf8')))
         await api.apply(document.toJS() as KubernetesObject, 'kube-system');
-    await api.apply(dnsService(dnsIp), 'kube-system');
+    await api.apply(kubeDnsService(dnsIp), 'kube-system');
   }),
 });

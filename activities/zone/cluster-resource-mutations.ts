@@ -3,7 +3,7 @@ import { Context } from '@temporalio/activity';
 import { truncate } from '../../domain/text/truncate.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
-import { recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
+import { listVolumesWithRecreatableData } from '../cloud/kubernetes/persistent-volumes.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -51,7 +51,7 @@ const isDeletedWithClaim = ({ metadata, spec }: V1PersistentVolume): boolean =>
 
 async function releaseVolumes(cluster: Cluster): Promise<string[]> {
   const { core } = cluster;
-  const volumes = (await recreatableVolumes(core)).filter(isDeletedWithClaim);
+  const volumes = (await listVolumesWithRecreatableData(core)).filter(isDeletedWithClaim);
   // Copy the annotation to the volume, which outlives its claim until it has been detached and deleted.
   const body = { metadata: { annotations: { [RECREATABLE_ANNOTATION]: 'true' } } };
   for (const { metadata: { name = '', annotations = {} } = {} } of volumes)

@@ -4,7 +4,7 @@ import {
   type ClusterResources,
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { boundPvcName, recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
+import { boundPvcName, listVolumesWithRecreatableData } from '../cloud/kubernetes/persistent-volumes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
@@ -16,7 +16,7 @@ export const clusterResourceQueries = (access: KubernetesAccess) => ({
       const { core } = connectKubernetes(access, Context.current().cancellationSignal);
       const [volumes, recreatable, services] = await Promise.all([
         core.listPersistentVolume(),
-        recreatableVolumes(core),
+        listVolumesWithRecreatableData(core),
         core.listServiceForAllNamespaces(),
       ]);
       const names = new Set(recreatable.map(({ metadata }) => metadata?.name));

@@ -5,7 +5,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import type { ResourceDrift } from '../../domain/zone/operations/drift.ts';
 import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { createHandlerContext } from '../runtime/handler-context.ts';
 import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
@@ -26,7 +26,7 @@ const PAGE_LIMITS = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms
 const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...KINDS_HANDLED_ON_BORDER];
 
 export const driftQueries = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   handlers: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({

@@ -8,10 +8,10 @@ import { chunksOf } from '../../domain/pagination.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
-  healthChangeKey,
-  layerHealth,
+  zoneHealthFingerprint,
+  componentHealthFromProblems,
   HEALTH_CHECK_MS_PER_MACHINE,
-  capDownMachines,
+  truncateDownMachineList,
   type ClusterHealth,
   type Director,
 } from '../../domain/zone/state/health.ts';
@@ -22,7 +22,7 @@ import type { discoveryQueries } from '../service/discovery-queries.ts';
 import type { etcdMemberQueries } from '../etcd/member-queries.ts';
 import type { controlPlaneQueries } from '../node/control-plane-queries.ts';
 
-export interface ClusterWatchInput {
+export interface ClusterHealthPollInput {
   readonly directors: readonly Director[];
   /** Summary of the health that the caller last saw. If omitted, the result of the first check is returned at once. */
   readonly known?: string | undefined;
@@ -45,11 +45,11 @@ export const healthQueries = (access: KubernetesAccess, checks: HealthChecks) =>
   /** Checks the zone's health periodically, and returns when it differs from `known` or `limitMs` has passed. */
   'cluster.watch': asActivity(
     "check the zone's health",
-    async ({ directors, known, limitMs }: ClusterWatchInput): Promise<ClusterHealth> => {
+    async ({ directors, known, limitMs }: ClusterHealthPollInput): Promise<ClusterHealth> => {
       const signal = Context.current().cancellationSignal;
       for (const end = Date.now() + limitMs; ;) {
         const health = await healthOf(access, checks, directors);
-        if (healthChangeKey(health) !== known || Date.now() >= end) return health;
+        if (zoneHealthFingerprint(health) !== known || Date.now() >= end) return health;
         await sleep(Math.min(EVERY_MS, end - Date.now()), undefined, { signal });
       }
     },
@@ -78,17 +78,22 @@ async function healthOf(
   const { routers = {} } = routing.found ?? {};
   return {
     layers: [
-      layerHealth('etcd', etcd.problems),
-      layerHealth('API server', [...formatFailures(apis), ...listed.problems]),
-      layerHealth('controllers', workers && leaders.problems),
+      componentHealthFromProblems('etcd', etcd.problems),
+      componentHealthFromProblems('API server', [...formatFailures(apis), ...listed.problems]),
+      componentHealthFromProblems('controllers', workers && leaders.problems),
       ...(['kubelets', 'proxies', 'network', 'DNS'] as const).map((layer) =>
-        layerHealth(layer, workers?.[layer]),
+        componentHealthFromProblems(layer, workers?.[layer]),
       ),
-      layerHealth('routers', routing.found ? routingProblems(routing.found) : routing.problems),
+      componentHealthFromProblems(
+        'routers',
+        routing.found ? routingProblems(routing.found) : routing.problems,
+      ),
     ],
     silent: {
-      Kubernetes: capDownMachines(workers?.unheard ?? []),
-      border: capDownMachines([...unreachable, ...(workers?.mute ?? [])]).map(({ instanceId }) => instanceId),
+      Kubernetes: truncateDownMachineList(workers?.unheard ?? []),
+      border: truncateDownMachineList([...unreachable, ...(workers?.mute ?? [])]).map(
+        ({ instanceId }) => instanceId,
+      ),
       discovery: Object.keys(routers).filter((id) => routers[id] === null),
     },
   };

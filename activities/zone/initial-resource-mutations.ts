@@ -13,8 +13,11 @@ import {
 import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
-import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
-import { readApplyStage, type ApplyStageRef } from '../cloud/store/rendered-resources.ts';
+import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
+import {
+  readKubernetesObjectBatch,
+  type KubernetesObjectBatchRef,
+} from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
 
@@ -71,26 +74,29 @@ export const storedResourceMutations = (
   resourceSecrets?: ZoneConnectionSettings['resourceSecrets'],
 ) => ({
   /** Applies one stage of the initial resources. Idempotent. Returns how many objects `resources.ready` awaits. */
-  'resources.apply': asActivity('apply objects', async (ref: ApplyStageRef): Promise<{ awaited: number }> => {
-    const { action, namespace, objects, awaited } = await readApplyStage(s3, ref);
-    const api = objectsApi(access, Context.current().cancellationSignal);
-    const needsSecrets = action !== 'delete' && objects.some(({ sealedAt }) => sealedAt !== undefined);
-    const sealed = needsSecrets ? await sealedObjects(resourceSecrets, ref.digest) : [];
-    for (const { object, label, sealedAt } of objects) {
-      const whole = sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject);
-      try {
-        if (action !== 'delete') await api[action](whole, namespace);
-        else if (!(await api.remove(objectRefOf(object, namespace))))
-          throw new NotYet('it is still terminating', 1_000);
-      } catch (thrown) {
-        const error = sealedAt === undefined ? thrown : withoutContent(thrown);
-        if (error instanceof NotYet)
-          throw new NotYet(`Cannot ${action} ${label} yet: ${error.message}`, error.nextDelayMs);
-        throw fromKubernetesError(`${action} ${label}`, error) ?? error;
+  'resources.apply': asActivity(
+    'apply objects',
+    async (ref: KubernetesObjectBatchRef): Promise<{ awaited: number }> => {
+      const { action, namespace, objects, awaited } = await readKubernetesObjectBatch(s3, ref);
+      const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
+      const needsSecrets = action !== 'delete' && objects.some(({ sealedAt }) => sealedAt !== undefined);
+      const sealed = needsSecrets ? await sealedObjects(resourceSecrets, ref.digest) : [];
+      for (const { object, label, sealedAt } of objects) {
+        const whole = sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject);
+        try {
+          if (action !== 'delete') await api[action](whole, namespace);
+          else if (!(await api.remove(objectRefOf(object, namespace))))
+            throw new NotYet('it is still terminating', 1_000);
+        } catch (thrown) {
+          const error = sealedAt === undefined ? thrown : withoutContent(thrown);
+          if (error instanceof NotYet)
+            throw new NotYet(`Cannot ${action} ${label} yet: ${error.message}`, error.nextDelayMs);
+          throw fromKubernetesError(`${action} ${label}`, error) ?? error;
+        }
       }
-    }
-    return { awaited: awaited.length };
-  }),
+      return { awaited: awaited.length };
+    },
+  ),
 });
 
 export const initialResourceMutations = (access: KubernetesAccess) => ({
@@ -98,7 +104,7 @@ export const initialResourceMutations = (access: KubernetesAccess) => ({
   'objects.apply': asActivity(
     'apply objects',
     async ({ namespace, objects }: ApplyObjectsInput): Promise<readonly ObjectRef[]> => {
-      const api = objectsApi(access, Context.current().cancellationSignal);
+      const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
       const refs: ObjectRef[] = [];
       for (const packed of objects) {
         const object = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()) as KubernetesObject;

@@ -9,15 +9,15 @@ import {
   longRunningObjects,
   notReadyReason,
 } from '../../domain/zone/kubernetes/readiness.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
+import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
 import {
   readRenderedResources,
-  readApplyStage,
-  type StagedObject,
-  type ApplyStageRef,
+  readKubernetesObjectBatch,
+  type KubernetesObjectToApply,
+  type KubernetesObjectBatchRef,
 } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
 
@@ -33,7 +33,7 @@ const PAGE_LENGTH = 26_000;
 const DELAY_MS = 2_000;
 
 /** Reads the initial resources that a client rendered and uploaded. The zone's Temporal worker applies them. */
-export const renderedResourceQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const renderedResourceQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   /** Returns one page of a zone's initial resources, compressed. `next` is the index where the next page starts. */
   'resources.page': asActivity(
     'read initial resources',
@@ -69,12 +69,12 @@ export const renderedResourceQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
   ),
 });
 
-export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3']) => ({
+export const storedResourceQueries = (access: KubernetesAccess, s3: WorkerAwsClients['s3']) => ({
   /** Waits until a stage's objects are ready. Fails as soon as one of its jobs or pods has failed. */
-  'resources.ready': asActivity('check objects', async (ref: ApplyStageRef) => {
-    const { namespace, awaited } = await readApplyStage(s3, ref);
-    const api = objectsApi(access, Context.current().cancellationSignal);
-    const check = async ({ object, label }: StagedObject): Promise<string[]> => {
+  'resources.ready': asActivity('check objects', async (ref: KubernetesObjectBatchRef) => {
+    const { namespace, awaited } = await readKubernetesObjectBatch(s3, ref);
+    const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
+    const check = async ({ object, label }: KubernetesObjectToApply): Promise<string[]> => {
       const live = await undefinedIf404(api.read(objectRefOf(object, namespace)));
       const failure = jobFailureReason(object, live);
       if (failure !== undefined) throw new ZonewrightError('GateFailed', `${label} has failed: ${failure}`);
@@ -87,12 +87,12 @@ export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3'
   }),
 });
 
-export const objectQueries = (access: KubernetesAccess) => ({
+export const kubernetesObjectQueries = (access: KubernetesAccess) => ({
   /** Waits until all these objects are ready, and reports which are not and why. */
   'objects.ready': asActivity(
     'check objects',
     async ({ objects }: { readonly objects: readonly ObjectRef[] }) => {
-      const api = objectsApi(access, Context.current().cancellationSignal);
+      const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
       const results = await Promise.all(
         objects.map(async (ref) => {
           const because = notReadyReason(ref, await undefinedIf404(api.read(ref)));

@@ -1,14 +1,14 @@
 import { Context } from '@temporalio/activity';
-import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
+import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   assertZoneActive,
   newManifest,
-  withEntry,
+  withManifestEntry,
   withMigrationResult,
   withStepDependencies,
-  withoutEntries,
-  withState,
+  withoutManifestEntries,
+  withZoneState,
   type ManifestEntry,
   type MigrationResult,
   type ZoneManifest,
@@ -16,12 +16,12 @@ import {
 } from '../../domain/zone/state/manifest.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { findLiveRecords, liveRecordsText } from '../../domain/zone/dns/live-records.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
-import { readEnvironment } from '../cloud/store/environment.ts';
+import { findLiveRecords, whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
 import { etagWriteCondition, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
-import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
+import { createDnsRecordLookups } from '../cloud/aws/dns-sources.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -49,7 +49,7 @@ const signalOf = () => Context.current().cancellationSignal;
 
 /** Activities that update a zone manifest. Their input is only the change: a manifest can exceed the payload limit. */
 export const manifestMutations = (
-  { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
+  { s3, route53 }: Pick<WorkerAwsClients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => {
   const change = async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest) => {
@@ -60,8 +60,10 @@ export const manifestMutations = (
   const requireNoDnsTraffic = async (bucket: string, manifest: ZoneManifest) => {
     const { zone } = manifest;
     const why =
-      trafficBlockingDestroyReason(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
-      liveRecordsText(await findLiveRecords(manifest, dnsRecordSources(route53, dns, signalOf())));
+      whyTrafficBlocksZoneDestroy(zone, (await readEnvironmentDnsState(s3, bucket, signalOf()))?.record) ??
+      whyDnsRecordsBlockDestroy(
+        await findLiveRecords(manifest, createDnsRecordLookups(route53, dns, signalOf())),
+      );
     if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot destroy zone "${zone}": ${why}`);
   };
   return {
@@ -88,7 +90,7 @@ export const manifestMutations = (
         // Other operations cannot run on a zone that is being created or destroyed.
         if (state === 'active') assertZoneActive(manifest);
         if (state === 'destroying') await requireNoDnsTraffic(name.bucket, manifest);
-        const held = { ...withState(manifest, state, at), operation };
+        const held = { ...withZoneState(manifest, state, at), operation };
         await putObject(s3, name, JSON.stringify(held), { ifMatch: etag }, { signal: signalOf() });
       },
     ),
@@ -109,8 +111,8 @@ export const manifestMutations = (
     'manifest.note': asActivity('write the manifest', (input: ManifestEntriesUpdate) =>
       change(input, (manifest) => {
         const grown = withStepDependencies(manifest, input.needs ?? {});
-        const updated = input.made.reduce((all, entry) => withEntry(all, entry, input.at), grown);
-        return input.state === undefined ? updated : withState(updated, input.state, input.at);
+        const updated = input.made.reduce((all, entry) => withManifestEntry(all, entry, input.at), grown);
+        return input.state === undefined ? updated : withZoneState(updated, input.state, input.at);
       }),
     ),
 
@@ -119,8 +121,8 @@ export const manifestMutations = (
       'write the manifest',
       (input: ManifestChange & { readonly steps: readonly string[]; readonly state?: ZoneState }) =>
         change(input, (manifest) => {
-          const updated = withoutEntries(manifest, input.steps, input.at);
-          return input.state === undefined ? updated : withState(updated, input.state, input.at);
+          const updated = withoutManifestEntries(manifest, input.steps, input.at);
+          return input.state === undefined ? updated : withZoneState(updated, input.state, input.at);
         }),
     ),
   };

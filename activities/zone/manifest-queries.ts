@@ -1,22 +1,26 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { destroyHash, nextToDelete, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
+import {
+  hashOfDestroyPlan,
+  nextResourcesToDelete,
+  type DestroyStep,
+} from '../../domain/zone/operations/destroy.ts';
 import {
   zoneOverview,
-  selectEntries,
+  selectManifestEntries,
   resourceRefsByStep,
   type ManifestEntry,
-  type EntrySelector,
+  type ManifestEntrySelector,
   type ZoneOverview,
 } from '../../domain/zone/state/manifest.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
 import { assertObjectWritable, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
 
 /** Activities that read excerpts of a zone manifest. A whole manifest can be too large for a workflow history. */
-export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
+export const manifestQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => {
   const mustRead = (name: S3ObjectLocation) =>
     readManifestOrThrow(s3, name, Context.current().cancellationSignal);
   return {
@@ -54,8 +58,8 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
         bucket,
         key,
         ...wanted
-      }: S3ObjectLocation & EntrySelector): Promise<readonly ManifestEntry[]> =>
-        selectEntries((await mustRead({ bucket, key })).manifest, wanted),
+      }: S3ObjectLocation & ManifestEntrySelector): Promise<readonly ManifestEntry[]> =>
+        selectManifestEntries((await mustRead({ bucket, key })).manifest, wanted),
     ),
 
     /** Returns a summary of the zone, with enough detail to approve its destruction. */
@@ -71,7 +75,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
         createdAt,
         parts: made.length - kept.length,
         kept: [...resourceRefsByStep(kept).values()].map(({ id }) => id),
-        destroyHash: destroyHash(manifest),
+        destroyHash: hashOfDestroyPlan(manifest),
       };
     }),
 
@@ -82,7 +86,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
         limit,
         ...name
       }: S3ObjectLocation & { readonly limit: number }): Promise<readonly DestroyStep[]> =>
-        nextToDelete((await mustRead(name)).manifest).slice(0, limit),
+        nextResourcesToDelete((await mustRead(name)).manifest).slice(0, limit),
     ),
   };
 };

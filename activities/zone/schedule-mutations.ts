@@ -1,7 +1,7 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
-import { changeRetention, withRetentionRules } from '../../domain/etcd/retention-record.ts';
+import { updateRetentionRecord, withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { mergeRetentionRules, retentionSchema } from '../../domain/etcd/retention.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { scheduleTimeouts, scheduleKey, scheduleOptions, storedSchedule } from '../../domain/schedules.ts';
@@ -32,7 +32,7 @@ export const scheduleMutations = (
     const { retention, ...input } = found.input;
     if (retention !== undefined) {
       const rules = parse(retentionSchema, retention, `the retention of schedule "${id}"`);
-      await changeRetention(s3BackupStore(s3, bucket, signal), found.zone, (record) =>
+      await updateRetentionRecord(s3BackupStore(s3, bucket, signal), found.zone, (record) =>
         withRetentionRules(record, mergeRetentionRules(record.rules, rules)),
       );
     }

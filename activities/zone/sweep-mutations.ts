@@ -4,10 +4,10 @@ import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
-import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
+import { storePrefixesWrittenByMachines } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { ZoneWithoutManifest } from '../../domain/zone/operations/wipe.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { deletePrefixes } from '../cloud/store/objects.ts';
@@ -27,7 +27,7 @@ import type { ActivitySettings } from '../settings.ts';
 const REMOVAL_MS = 30_000;
 
 export const sweepMutations = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   handlers: Partial<ResourceHandlers>,
   { pollMs, bucket }: Pick<ActivitySettings, 'pollMs' | 'bucket'>,
 ) => ({
@@ -49,7 +49,7 @@ export const sweepMutations = (
       const roles = await findLeftovers(handlers, { scope, kinds: ['role'] }, signal);
       const entries = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
       await assertMayMutate('DeleteObject', manifestKey(zone));
-      await deletePrefixes(s3, bucket, machineStorePrefixes(zone, entries), signal);
+      await deletePrefixes(s3, bucket, storePrefixesWrittenByMachines(zone, entries), signal);
       mustBeGone(await removeAll(handlers, { scope }, pollMs));
     },
   ),

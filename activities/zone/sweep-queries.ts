@@ -2,8 +2,8 @@ import { Context } from '@temporalio/activity';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { assertZoneWipeable, planWipe, type ZoneWithoutManifest } from '../../domain/zone/operations/wipe.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
-import { readEnvironment } from '../cloud/store/environment.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
 import type { LeftoverResource, SweepScope } from '../cloud/aws/found.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import type { ResourceHandler, ResourceHandlers } from '../runtime/handler-types.ts';
@@ -42,7 +42,7 @@ export type AnyResourceHandler = ResourceHandler<unknown, { readonly id: string 
 export type SweepItem = { readonly kind: Kind; readonly leftover: LeftoverResource<{ readonly id: string }> };
 
 export const sweepQueries = (
-  { s3 }: Pick<Clients, 's3'>,
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
   handlers: Partial<ResourceHandlers>,
   settings: Omit<ActivitySettings, 'dns'>,
 ) => ({
@@ -59,7 +59,7 @@ export const sweepQueries = (
     // Check this worker's own bucket: the client may be configured with another one, which also has no manifest.
     const { bucket } = settings;
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, signal);
-    assertZoneWipeable(zone, stored?.manifest, (await readEnvironment(s3, bucket, signal))?.record);
+    assertZoneWipeable(zone, stored?.manifest, (await readEnvironmentDnsState(s3, bucket, signal))?.record);
     const items = await findLeftovers(handlers, { scope: { zone, environment } }, signal);
     return planWipe(
       zone,

@@ -21,7 +21,7 @@ import type { ResourceUpdate } from '../../domain/zone/operations/amend.ts';
 import type { ZoneWithoutManifest } from '../../domain/zone/operations/wipe.ts';
 import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
-import type { Clients } from '../cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { LoadBalancerPorts } from '../cloud/aws/load-balancer-ports.ts';
 import { sweepScopeFilters } from '../cloud/aws/tags.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
@@ -54,7 +54,7 @@ const NON_EC2_KINDS: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone
 const BATCH_SIZE = 200;
 
 export const tagMutations = (
-  { ec2, iam, elb, route53 }: Pick<Clients, 'ec2' | 'iam' | 'elb' | 'route53'>,
+  { ec2, iam, elb, route53 }: Pick<WorkerAwsClients, 'ec2' | 'iam' | 'elb' | 'route53'>,
   handlers: Partial<ResourceHandlers>,
 ) => ({
   /** Sets or removes tags on all resources of a zone. Idempotent. */
@@ -139,7 +139,7 @@ async function volumeAndInterfaceIds(
 
 /** Returns the ARNs of the load balancers and of their target groups and listeners. */
 async function loadBalancerArns(
-  elb: Clients['elb'],
+  elb: WorkerAwsClients['elb'],
   refs: readonly RefOf<'load-balancer'>[],
   signal: AbortSignal,
 ): Promise<string[]> {

@@ -4,7 +4,7 @@ import { ALERT_SETTINGS, ALERTMANAGER_FILES, type AlertReceiver } from '../../do
 import type { MachineFile } from '../host/files.ts';
 
 /** Alertmanager's config, with the zone file's receivers or else the image's default. Empty if alerting is off. */
-export function alertsFiles(
+export function alertmanagerConfigFiles(
   config: MachineConfig,
   read: (path: string) => string | undefined,
 ): readonly MachineFile[] {

@@ -1,9 +1,9 @@
 import { stringify } from 'yaml';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { dnsService } from '../../domain/zone/layout/cluster-dns.ts';
+import { kubeDnsService } from '../../domain/zone/layout/cluster-dns.ts';
 import type { MachineFile } from '../host/files.ts';
 
-export const clusterDnsService = ({ cluster }: MachineConfig): MachineFile => ({
+export const clusterDnsServiceFile = ({ cluster }: MachineConfig): MachineFile => ({
   path: '/etc/kubernetes/bootstrap/dns-service.yaml',
-  text: stringify(dnsService(cluster.dnsIp)),
+  text: stringify(kubeDnsService(cluster.dnsIp)),
 });

@@ -3,20 +3,20 @@ import { type MachineConfig, readAgentSettings } from '../../domain/machine-conf
 import { DNS_FORWARDING_SETTINGS } from '../../domain/machines/names.ts';
 import type { DiscoveryAccess } from '../discovery/client.ts';
 import type { MachineFile } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
-import { discoveryAccess } from '../host/settings.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
+import { discoveryEtcdConnectionSettings } from '../host/settings.ts';
 import { VPC_RESOLVER } from './resolvers.ts';
 
 /** The CoreDNS config of a border. */
 export function coreDnsConfig(
   config: MachineConfig,
-  { privateIp }: Pick<NodeFacts, 'privateIp'>,
+  { privateIp }: Pick<MachineMetadata, 'privateIp'>,
 ): MachineFile {
   const text = corefile({
     address: privateIp,
     port: 53,
     resolver: VPC_RESOLVER,
-    access: discoveryAccess(config, 'discovery-names'),
+    access: discoveryEtcdConnectionSettings(config, 'discovery-names'),
     ...readAgentSettings(config, DNS_FORWARDING_SETTINGS),
   });
   return { path: '/etc/zonewright/names.corefile', text: `# Written by the join.\n${text}` };

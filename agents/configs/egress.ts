@@ -1,14 +1,14 @@
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { addressInRange } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
 
 /**
  * nftables rules that masquerade pod traffic leaving the VPC, because pod addresses are not routable outside it. Inside
  * the VPC pods keep their own address, which security groups and other pods rely on. Queries to the VPC resolver are
  * also masqueraded, because it responds only to VPC addresses.
  */
-export function egressRules({ cluster }: MachineConfig, { vpcCidrs }: NodeFacts): MachineFile {
+export function egressRules({ cluster }: MachineConfig, { vpcCidrs }: MachineMetadata): MachineFile {
   const resolvers = vpcCidrs.map((cidr) => addressInRange(cidr, 2));
   const text = `#!/usr/sbin/nft -f
 # Written by the join. Declared first, so that it can be deleted whether it was there or not.

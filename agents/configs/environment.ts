@@ -1,11 +1,11 @@
 import { etcdMemberName, type MachineConfig } from '../../domain/machine-config.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 
 /** Environment variables for the image's systemd units, from instance metadata. */
-export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): MachineFile =>
+export const nodeEnvFile = (config: MachineConfig, facts: MachineMetadata): MachineFile =>
   environmentFile('/etc/zonewright/node.env', {
     ZW_INSTANCE_ID: facts.instanceId,
     ZW_INSTANCE_TYPE: facts.instanceType,
@@ -17,7 +17,7 @@ export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): Machin
   });
 
 /** Environment variables for the image's systemd units, from the machine config. */
-export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: MachineConfig): MachineFile =>
+export const clusterEnvFile = ({ zone, environment, role, slot, cluster }: MachineConfig): MachineFile =>
   environmentFile('/etc/zonewright/cluster.env', {
     ZW_ZONE: zone,
     ZW_ENVIRONMENT: environment,
@@ -36,7 +36,7 @@ export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: M
   });
 
 /** Returns the Node's `providerID`, which ties it to this instance and not to an earlier one with the same name. */
-export const providerId = ({ availabilityZone, instanceId }: NodeFacts): string =>
+export const providerId = ({ availabilityZone, instanceId }: MachineMetadata): string =>
   `${isExternalHostId(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
 
 function environmentFile(path: string, variables: Readonly<Record<string, string>>): MachineFile {

@@ -4,17 +4,17 @@ import { SSH_HOST_FILES } from '../../domain/pki/authorities.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { MachineFile } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
-import { alertsFiles } from './alerts.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
+import { alertmanagerConfigFiles } from './alerts.ts';
 import { apiProxyConfig } from './api-proxy.ts';
-import { clusterEnvironment, nodeEnvironment } from './environment.ts';
-import { clusterDnsService } from './cluster-dns.ts';
+import { clusterEnvFile, nodeEnvFile } from './environment.ts';
+import { clusterDnsServiceFile } from './cluster-dns.ts';
 import { containerdConfig } from './containerd.ts';
 import { egressRules } from './egress.ts';
 import { kubeconfig } from './kubeconfig.ts';
 import { coreDnsConfig } from './coredns.ts';
 import { resolverFiles } from './resolvers.ts';
-import { signInFiles } from './sign-in.ts';
+import { oauth2ProxyConfigFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';
 import { kubeletConfig, kubeProxyConfig, cniConfig } from './worker.ts';
 
@@ -23,7 +23,7 @@ const PROFILE = '/etc/zonewright/profile.d';
 
 export interface ConfigFilesInput {
   readonly config: MachineConfig;
-  readonly facts: NodeFacts;
+  readonly facts: MachineMetadata;
   readonly profiles: readonly CertificateProfile[];
   /** Reads a file on the machine; undefined if it does not exist. */
   readonly read: (path: string) => string | undefined;
@@ -34,8 +34,8 @@ export function renderConfigFiles(input: ConfigFilesInput): readonly MachineFile
   const { config, facts } = input;
   const roleFiles = { director: directorFiles, worker: workerFiles, border: () => [] }[config.role];
   return [
-    nodeEnvironment(config, facts),
-    clusterEnvironment(config),
+    nodeEnvFile(config, facts),
+    clusterEnvFile(config),
     ...resolverFiles(config),
     ...agentsForRole(config.role, AGENTS).flatMap(([name]) => AGENT_FILES[name]?.(input) ?? []),
     ...roleFiles(input),
@@ -44,10 +44,10 @@ export function renderConfigFiles(input: ConfigFilesInput): readonly MachineFile
 
 /** The config files that each agent needs in addition to `machine.json`. */
 const AGENT_FILES: Readonly<Record<string, (input: ConfigFilesInput) => readonly MachineFile[]>> = {
-  alertmanager: ({ config, read }) => alertsFiles(config, read),
+  alertmanager: ({ config, read }) => alertmanagerConfigFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
   names: ({ config, facts }) => [coreDnsConfig(config, facts)],
-  'sign-in': ({ config }) => signInFiles(config),
+  'sign-in': ({ config }) => oauth2ProxyConfigFiles(config),
   ssh: (input) => sshdConfig(profile(input, SSH_HOST_FILES.id)),
   'zone-worker': (input) => [
     kubeconfig(
@@ -62,7 +62,7 @@ function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
   // Each director's controllers use the API server on the same machine.
   const local = 'https://127.0.0.1:6443';
   return [
-    clusterDnsService(input.config),
+    clusterDnsServiceFile(input.config),
     kubeconfig('/etc/kubernetes/controller-manager.kubeconfig', local, profile(input, 'controller-manager')),
     kubeconfig('/etc/kubernetes/scheduler.kubeconfig', local, profile(input, 'scheduler')),
     kubeconfig('/etc/kubernetes/bootstrap.kubeconfig', local, profile(input, 'bootstrap-admin')),

@@ -9,7 +9,7 @@ import { SESSION_COOKIE } from '../../domain/discovery/haproxy-sign-in.ts';
 import type { MachineFile } from '../host/files.ts';
 
 /** The config files of oauth2-proxy, which signs users in. Empty if the zone has no sign-in. */
-export function signInFiles(config: MachineConfig): readonly MachineFile[] {
+export function oauth2ProxyConfigFiles(config: MachineConfig): readonly MachineFile[] {
   if (!hasAgentSettings(config, SIGN_IN_SETTINGS)) return [];
   const settings = readAgentSettings(config, SIGN_IN_SETTINGS);
   const { config: path, authority } = SIGN_IN_FILES;

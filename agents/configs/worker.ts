@@ -3,7 +3,7 @@ import type { MachineConfig } from '../../domain/machine-config.ts';
 import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
 import { providerId } from './environment.ts';
 import { POD_RESOLV_CONF } from './resolvers.ts';
 
@@ -13,7 +13,7 @@ const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
 /** Renders the kubelet's config: https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/ */
 export function kubeletConfig(
   config: MachineConfig,
-  facts: NodeFacts,
+  facts: MachineMetadata,
   profile: string | undefined,
 ): { readonly file: MachineFile; readonly cgroupDriver: unknown } {
   const document = {
@@ -61,7 +61,7 @@ function imagePullVerification({ cluster }: MachineConfig): Tree {
 /** Renders kube-proxy's config: https://kubernetes.io/docs/reference/config-api/kube-proxy-config.v1alpha1/ */
 export function kubeProxyConfig(
   config: MachineConfig,
-  facts: NodeFacts,
+  facts: MachineMetadata,
   profile: string | undefined,
 ): MachineFile {
   const document = {

@@ -10,20 +10,20 @@ import {
   type CredentialsAnnotation,
 } from '../../domain/services/spec/credentials.ts';
 import {
-  ensureKeys,
+  ensureKeysAndListCertsToRequest,
   writeRenewalMetrics,
   uploadSigningRequests,
   readCertificates,
-  unsignedProfileIds,
+  idsOfCertificatesNotYetIssued,
   type MissingCertificate,
 } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import type { MachineStore } from '../host/store.ts';
-import { PendingRequests } from './pending-requests.ts';
+import { PendingCredentialRequests } from './pending-requests.ts';
 import { credentialFileOwner } from './owner.ts';
 import { UnusedFolderCleaner } from './unused-folders.ts';
-import { collectPodRequests } from './pod-requests.ts';
+import { collectCredentialRequestsOfPods } from './pod-requests.ts';
 
 export interface CredentialsOptions {
   readonly files: MachineFiles;
@@ -43,7 +43,7 @@ export interface CredentialsOptions {
 export class ServiceCredentials {
   readonly #options: CredentialsOptions;
   /** Certificate requests, by profile id. */
-  readonly #requests = new PendingRequests();
+  readonly #requests = new PendingCredentialRequests();
   readonly #unused: UnusedFolderCleaner;
 
   constructor(options: CredentialsOptions) {
@@ -54,7 +54,7 @@ export class ServiceCredentials {
   /** Syncs the certificate files with what this node's pods need. Returns when to poll again if a request is pending. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, domain, host, pods } = this.#options;
-    const wanted = collectPodRequests(
+    const wanted = collectCredentialRequestsOfPods(
       pods.all(),
       CREDENTIALS_ANNOTATION,
       credentialsAnnotationSchema,
@@ -64,7 +64,7 @@ export class ServiceCredentials {
     const profiles = all.flatMap(({ service, credentials }) =>
       certificateProfilesOfService(host, service, credentials),
     );
-    const missing = await ensureKeys(files, domain, profiles);
+    const missing = await ensureKeysAndListCertsToRequest(files, domain, profiles);
     const pending = missing.length === 0 ? [] : await this.#obtain(missing, now);
     writeRenewalMetrics(files, 'credentials', profiles);
     for (const one of all) this.#writeMountedFiles(one);
@@ -79,7 +79,7 @@ export class ServiceCredentials {
   async #obtain(missing: readonly MissingCertificate[], now: number): Promise<readonly MissingCertificate[]> {
     const { files, store, domain } = this.#options;
     const document = await readCertificates(store);
-    const unanswered = unsignedProfileIds(document, missing);
+    const unanswered = idsOfCertificatesNotYetIssued(document, missing);
     for (const { profile } of missing.filter(({ profile }) => !unanswered.includes(profile.id))) {
       const authority = authorityProfile(profile.authority, domain).path;
       files.write({ path: authority, text: document?.authorities[profile.authority] ?? '' });

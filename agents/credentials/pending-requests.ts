@@ -8,7 +8,7 @@ const MIN_RETRY_MS = 10_000;
 const MAX_RETRY_MS = 10 * MINUTE;
 
 /** Tracks this machine's unanswered requests for certificates or secrets, and schedules resends with backoff. */
-export class PendingRequests {
+export class PendingCredentialRequests {
   /** When each request was last sent, and how long to wait before repeating it. */
   readonly #requests = new Map<string, { readonly at: number; readonly retryMs: number }>();
 

@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import type { Pod } from '../host/pods.ts';
 
 /** Collects the credentials or secrets that pods request in an annotation, keyed by folder, with their `users` merged. */
-export function collectPodRequests<S extends z.ZodType<{ readonly users: number[] }>>(
+export function collectCredentialRequestsOfPods<S extends z.ZodType<{ readonly users: number[] }>>(
   pods: readonly Pod[],
   annotation: string,
   schema: S,

@@ -3,7 +3,7 @@ import {
   NODE_SECRETS_DIR,
   SECRETS_ANNOTATION,
   secretsFolder,
-  secretsRequestId,
+  requestIdForServiceSecrets,
   secretsAnnotationSchema,
   type SecretsAnnotation,
 } from '../../domain/services/spec/secrets.ts';
@@ -11,10 +11,10 @@ import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import { SealedSecrets } from '../host/sealed-secrets.ts';
 import type { MachineStore } from '../host/store.ts';
-import { PendingRequests } from './pending-requests.ts';
+import { PendingCredentialRequests } from './pending-requests.ts';
 import { credentialFileOwner } from './owner.ts';
 import { UnusedFolderCleaner } from './unused-folders.ts';
-import { collectPodRequests } from './pod-requests.ts';
+import { collectCredentialRequestsOfPods } from './pod-requests.ts';
 
 export interface SecretsOptions {
   readonly files: MachineFiles;
@@ -26,7 +26,7 @@ export interface SecretsOptions {
 export class ServiceSecrets {
   readonly #options: SecretsOptions;
   readonly #sealed: SealedSecrets;
-  readonly #requests = new PendingRequests();
+  readonly #requests = new PendingCredentialRequests();
   readonly #unused: UnusedFolderCleaner;
 
   constructor(options: SecretsOptions) {
@@ -38,7 +38,7 @@ export class ServiceSecrets {
   /** Syncs the secret files with what this node's pods need. Returns when to poll again if a request is pending. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, pods } = this.#options;
-    const wanted = collectPodRequests(
+    const wanted = collectCredentialRequestsOfPods(
       pods.all(),
       SECRETS_ANNOTATION,
       secretsAnnotationSchema,
@@ -52,7 +52,7 @@ export class ServiceSecrets {
       if (!(await this.#writeMountedFiles(folder, one))) pending.add(one.service);
     for (const service of pending) await this.#request(service, now);
     if (pods.hasSynced) this.#unused.remove(new Set(wanted.keys()), now);
-    return this.#requests.nextPollAt([...pending].map(secretsRequestId), now);
+    return this.#requests.nextPollAt([...pending].map(requestIdForServiceSecrets), now);
   }
 
   /** Writes the files that containers mount. Returns false, and writes nothing, until all secrets are available. */
@@ -70,7 +70,7 @@ export class ServiceSecrets {
         credentialsFolderForUid(folder, user),
         all.map((file) => ({ ...file, owner: credentialFileOwner(files, service, user) })),
       );
-    this.#requests.remove(secretsRequestId(service));
+    this.#requests.remove(requestIdForServiceSecrets(service));
     console.log(
       `installed secrets for ${service}: ${secrets.map(({ name, version }) => `${name} ${version}`).join(', ')}`,
     );
@@ -78,7 +78,7 @@ export class ServiceSecrets {
   }
 
   async #request(service: string, now: number): Promise<void> {
-    const id = secretsRequestId(service);
+    const id = requestIdForServiceSecrets(service);
     if (!this.#requests.isDue(id, now)) return;
     await this.#sealed.ask(service);
     this.#requests.recordSent(id, now);

@@ -1,7 +1,7 @@
 import type { Etcd3 } from 'etcd3';
 import { BORDERS_PREFIX } from '../../domain/discovery/keys.ts';
 import { zoneDnsRecordEntries, type NamedMachine } from '../../domain/discovery/names.ts';
-import { parseEntries, type RoutingProjection } from '../../domain/discovery/projection.ts';
+import { parseEtcdEntries, type RoutingProjection } from '../../domain/discovery/projection.ts';
 import { borderSchema, type EtcdEntry, type ServiceRoutes } from '../../domain/discovery/values.ts';
 import { commitInBatches, putOp, deleteOp } from './transactions.ts';
 
@@ -29,7 +29,7 @@ export async function syncDnsRecords(
 }
 
 function machinesOf({ members, borders, directors }: DnsRecordSources): NamedMachine[] {
-  const routers = [...parseEntries(borders, BORDERS_PREFIX, borderSchema, [])].map(
+  const routers = [...parseEtcdEntries(borders, BORDERS_PREFIX, borderSchema, [])].map(
     ([instanceId, border]) => ({
       instanceId,
       ...border,

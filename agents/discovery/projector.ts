@@ -13,7 +13,7 @@ import {
   SERVICES_PREFIX,
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
-import { projectRegistrations, type RoutingProjection } from '../../domain/discovery/projection.ts';
+import { buildRoutesFromRegistrations, type RoutingProjection } from '../../domain/discovery/projection.ts';
 import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/routing-table.ts';
 import type { EtcdEntry, SkippedKey, ServiceRoute, ServiceRoutes } from '../../domain/discovery/values.ts';
 import { connectToDiscoveryEtcd, type DiscoveryAccess } from './client.ts';
@@ -22,7 +22,7 @@ import { syncDnsRecords } from './dns-records.ts';
 import { commitInBatches, putOp, deleteOp } from './transactions.ts';
 import { ReconcileTrigger, runReconcileLoop } from './reconcile-loop.ts';
 import { runEtcdSessions, watchPrefixes } from './session.ts';
-import { readPrefixes } from './snapshot.ts';
+import { readEtcdPrefixSnapshot } from './snapshot.ts';
 
 const INPUT_PREFIXES = [MEMBERS_PREFIX, BORDERS_PREFIX, DEFINITIONS_PREFIX, NODES_PREFIX] as const;
 const OUTPUT_PREFIXES = [SERVICES_PREFIX, '/projector/', DNS_RECORDS_PREFIX] as const;
@@ -67,11 +67,11 @@ async function projectOnce(
   { silence, directors }: { readonly silence: AbsentNodes; readonly directors: DirectorCache },
 ): Promise<number | undefined> {
   const now = Date.now();
-  const { byPrefix: below } = await readPrefixes(client, [...INPUT_PREFIXES, ...OUTPUT_PREFIXES]);
+  const { byPrefix: below } = await readEtcdPrefixSnapshot(client, [...INPUT_PREFIXES, ...OUTPUT_PREFIXES]);
   const at = (prefix: string) => below.get(prefix) ?? [];
   const stored = at(SERVICES_PREFIX);
   const { services: current, problems } = readServices(stored);
-  const projection = projectRegistrations(
+  const projection = buildRoutesFromRegistrations(
     at(NODES_PREFIX),
     at(MEMBERS_PREFIX),
     at(DEFINITIONS_PREFIX),

@@ -79,7 +79,10 @@ export async function watchPrefixes(
 }
 
 /** Grants a lease and keeps it alive. Losing the lease ends the session. */
-export async function holdLease({ client, fail, signal }: EtcdSession, seconds: number): Promise<Lease> {
+export async function grantAndKeepAliveEtcdLease(
+  { client, fail, signal }: EtcdSession,
+  seconds: number,
+): Promise<Lease> {
   const lease = client.lease(seconds);
   await lease.grant();
   lease.on('lost', (error) => fail('the etcd lease was lost', error));

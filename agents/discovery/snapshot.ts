@@ -10,7 +10,10 @@ export interface EtcdPrefixSnapshot {
 }
 
 /** Reads all keys under several prefixes at a single revision. */
-export async function readPrefixes(client: Etcd3, prefixes: readonly string[]): Promise<EtcdPrefixSnapshot> {
+export async function readEtcdPrefixSnapshot(
+  client: Etcd3,
+  prefixes: readonly string[],
+): Promise<EtcdPrefixSnapshot> {
   const { header, responses } = await client.kv.txn({
     compare: [],
     failure: [],

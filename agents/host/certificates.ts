@@ -5,13 +5,13 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import {
   RENEWAL_OVERDUE_METRIC,
-  renewalOverdueAt,
+  certificateRenewalOverdueTime,
   TEXTFILE_METRICS_DIR,
 } from '../../domain/machines/monitoring.ts';
 import type { MachineFiles } from './files.ts';
 import { isCertificateUsable, ensureKey, renewalTimeOf, createSigningRequest } from './key-pairs.ts';
 import type { MachineStore } from './store.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 
 /** A certificate that the machine needs, with its private key. */
 export interface MissingCertificate {
@@ -20,7 +20,7 @@ export interface MissingCertificate {
 }
 
 /** Generates missing keys. Returns the certificates that are missing, do not match their key, or are due for renewal. */
-export async function ensureKeys(
+export async function ensureKeysAndListCertsToRequest(
   files: MachineFiles,
   domain: string,
   profiles: readonly CertificateProfile[],
@@ -46,7 +46,7 @@ export async function uploadSigningRequests(
 }
 
 /** Returns the profile ids that still lack a valid certificate in the CA's response, which might be an old one. */
-export function unsignedProfileIds(
+export function idsOfCertificatesNotYetIssued(
   document: MachineCertificates | undefined,
   missing: readonly MissingCertificate[],
 ): readonly string[] {
@@ -66,7 +66,7 @@ export async function readCertificates(store: MachineStore): Promise<MachineCert
   const text = await store.get(store.keys.certificates);
   return text === undefined
     ? undefined
-    : readStored(machineCertificatesSchema, text, `"${store.keys.certificates}"`);
+    : parseStoredJsonText(machineCertificatesSchema, text, `"${store.keys.certificates}"`);
 }
 
 /**
@@ -82,7 +82,10 @@ export function writeRenewalMetrics(
   const lines = profiles.flatMap(({ id, path, neededUntil }) => {
     const pem = neededUntil === undefined ? files.read(`${path}.crt`) : undefined;
     if (pem === undefined) return [];
-    const late = renewalOverdueAt(renewalTimeOf(pem), Date.parse(new X509Certificate(pem).validTo));
+    const late = certificateRenewalOverdueTime(
+      renewalTimeOf(pem),
+      Date.parse(new X509Certificate(pem).validTo),
+    );
     return `${RENEWAL_OVERDUE_METRIC}{certificate="${id}"} ${late / 1_000}\n`;
   });
   files.write({ path: `${TEXTFILE_METRICS_DIR}/${agent}.prom`, text: lines.join('') });

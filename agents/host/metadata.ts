@@ -2,7 +2,7 @@ import type { MachineConfig } from '../../domain/machine-config.ts';
 import { EXTERNAL_HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 
 /** Facts about this machine: from IMDSv2 on EC2, and from the machine config on other hosts. */
-export interface NodeFacts {
+export interface MachineMetadata {
   readonly instanceId: string;
   readonly instanceType: string;
   readonly privateIp: string;
@@ -19,10 +19,10 @@ const TIMEOUT_MS = 30_000;
 const base = (): string => process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] ?? 'http://169.254.169.254';
 
 /** Reads this machine's instance id, address and location. @throws {Error} if a metadata request fails */
-export async function readNodeFacts({
+export async function readMachineMetadata({
   host,
   region,
-}: Pick<MachineConfig, 'host' | 'region'>): Promise<NodeFacts> {
+}: Pick<MachineConfig, 'host' | 'region'>): Promise<MachineMetadata> {
   if (host === undefined) return readInstanceFacts();
   return {
     ...EXTERNAL_HOST_PLACEHOLDERS,
@@ -50,7 +50,7 @@ async function newToken(): Promise<Record<string, string>> {
   return { 'x-aws-ec2-metadata-token': token.trim() };
 }
 
-async function readInstanceFacts(): Promise<NodeFacts> {
+async function readInstanceFacts(): Promise<MachineMetadata> {
   const token = await newToken();
   const get = async (path: string) =>
     (await requestMetadata('GET', `/latest/meta-data/${path}`, token)).trim();

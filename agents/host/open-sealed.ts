@@ -1,8 +1,12 @@
 import { constants, createDecipheriv, privateDecrypt } from 'node:crypto';
-import type { SealedForMachine } from '../../domain/machine-config.ts';
+import type { PayloadEncryptedForMachine } from '../../domain/machine-config.ts';
 
 /** Decrypts a value that was encrypted for this machine. @throws {Error} if the key or the purpose does not match */
-export function decryptForMachine(sealed: SealedForMachine, purpose: string, keyPem: string): string {
+export function decryptForMachine(
+  sealed: PayloadEncryptedForMachine,
+  purpose: string,
+  keyPem: string,
+): string {
   const bytes = (text: string): Buffer => Buffer.from(text, 'base64');
   try {
     const key = privateDecrypt(

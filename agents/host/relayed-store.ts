@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { text as textOf } from 'node:stream/consumers';
-import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine, type MachineConfig } from '../../domain/machine-config.ts';
 import { HOST_SECRET_PATH, HOST_RELAY_ADDRESS } from '../../domain/machines/host-relay.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { openMachineStore, type MachineStore } from './store.ts';
 
 const TIMEOUT_MS = 15_000;
 /** Zone store keys of a non-EC2 host, under a placeholder prefix that the border's relay maps to the real one. */
-export const RELAYED_STORE_KEYS = machineKeys('own');
+export const RELAYED_STORE_KEYS = zoneStoreKeysOfMachine('own');
 
 /** Opens this machine's prefix of the zone store: directly on EC2, and through a border's relay on other hosts. */
 export async function openStoreDirectOrViaRelay(config: MachineConfig): Promise<MachineStore> {

@@ -1,6 +1,6 @@
-import { sealedForMachineSchema } from '../../domain/machine-config.ts';
+import { encryptedForMachineSchema } from '../../domain/machine-config.ts';
 import {
-  secretsRequestId,
+  requestIdForServiceSecrets,
   secretValuesSchema,
   type SecretValues,
 } from '../../domain/services/spec/secrets.ts';
@@ -8,7 +8,7 @@ import type { MachineFiles } from './files.ts';
 import { ensureKey, createSigningRequest } from './key-pairs.ts';
 import { decryptForMachine } from './open-sealed.ts';
 import type { MachineStore } from './store.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 
 /** Path, without `.key`, of the private key that decrypts this machine's secrets. */
 const KEY = '/var/lib/zonewright/secrets';
@@ -25,7 +25,7 @@ export class SealedSecrets {
 
   /** Uploads a request for a set of secrets. @param id a service name, or the id of another set such as sign-in */
   async ask(id: string): Promise<void> {
-    const request = secretsRequestId(id);
+    const request = requestIdForServiceSecrets(id);
     await this.#store.put(
       this.#store.keys.request(request),
       createSigningRequest(await this.#key(), request),
@@ -38,8 +38,14 @@ export class SealedSecrets {
     if (response === undefined) return [];
     const key = await this.#key();
     try {
-      const sealed = readStored(sealedForMachineSchema, response, 'the sealed secrets of a service');
-      return secretValuesSchema.parse(JSON.parse(decryptForMachine(sealed, secretsRequestId(id), key)));
+      const sealed = parseStoredJsonText(
+        encryptedForMachineSchema,
+        response,
+        'the sealed secrets of a service',
+      );
+      return secretValuesSchema.parse(
+        JSON.parse(decryptForMachine(sealed, requestIdForServiceSecrets(id), key)),
+      );
     } catch (error) {
       // Treat unreadable secrets as missing, so that the agent requests them again.
       console.error(`cannot read the secrets of ${id}: ${(error as Error).message}`);

@@ -16,7 +16,10 @@ export function requiredEnv(name: string): string {
 }
 
 /** Connection settings for the discovery etcd with one of the machine's certificates, e.g. `discovery-node`. */
-export const discoveryAccess = ({ cluster, domain }: MachineConfig, pair: string): DiscoveryAccess => ({
+export const discoveryEtcdConnectionSettings = (
+  { cluster, domain }: MachineConfig,
+  pair: string,
+): DiscoveryAccess => ({
   endpoints: cluster.discovery.endpoints,
   caFile: authorityProfile('discovery', domain).path,
   certFile: `/etc/zonewright/pki/${pair}.crt`,

@@ -15,7 +15,7 @@ import { createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine, type MachineConfig } from '../../domain/machine-config.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 
@@ -27,7 +27,7 @@ export interface DownloadedObject {
 
 /** The machine's own prefix of the zone store, which its IAM role gives it access to. */
 export interface MachineStore {
-  readonly keys: ReturnType<typeof machineKeys>;
+  readonly keys: ReturnType<typeof zoneStoreKeysOfMachine>;
   /** Writes an object. With `ifNew`, the write fails if the object exists. */
   put(key: string, text: string, condition?: { readonly ifNew: true }): Promise<void>;
   /** Writes with SSE-KMS under the key for zone secrets, so readers also need permission to use that key. */
@@ -52,7 +52,7 @@ export async function openMachineStore({
   const forcePathStyle = process.env['AWS_ENDPOINT_URL'] !== undefined;
   const s3 = new S3Client({ region, forcePathStyle, credentials: sts.config.credentials });
   return {
-    keys: machineKeys(UserId, storePrefix),
+    keys: zoneStoreKeysOfMachine(UserId, storePrefix),
     async put(key, text, condition) {
       await s3.send(
         new PutObjectCommand({ Bucket: bucket, Key: key, Body: text, IfNoneMatch: condition && '*' }),

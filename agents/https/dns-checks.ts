@@ -10,7 +10,7 @@ export async function resolvesToBorder(border: string, host: string): Promise<bo
 }
 
 /** Finds a host name whose certificate order failed while DNS pointed at another zone, and that now points here. */
-export async function findHostNameNowPointingHere(
+export async function findHostNameToRetryAfterDnsChange(
   hosts: readonly string[],
   states: PublicCertificates,
   pointsHere: (host: string) => Promise<boolean>,

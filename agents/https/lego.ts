@@ -10,7 +10,7 @@ const run = promisify(execFile);
 const ORDER_MS = 180_000;
 
 /** Generates an ACME account key in the format that lego reads. */
-export const newAccountKey = (): string =>
+export const generateAcmeAccountKey = (): string =>
   generateKeyPairSync('ec', {
     namedCurve: 'P-256',
     publicKeyEncoding: { type: 'spki', format: 'pem' },
@@ -18,7 +18,7 @@ export const newAccountKey = (): string =>
   }).privateKey;
 
 /** The key's RFC 7638 thumbprint. Routers append it to the token when they answer an HTTP-01 challenge. */
-export function thumbprintOf(accountKey: string): string {
+export function acmeAccountKeyThumbprint(accountKey: string): string {
   const { crv, kty, x, y } = createPublicKey(accountKey).export({ format: 'jwk' });
   return createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
 }

@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto';
 import { RECENTLY_RENEWED_PREFIX } from '../../domain/discovery/keys.ts';
 
 /** Blocks new orders for a host for 1/40 of its certificate's lifetime, with an etcd lease that ignores clock skew. */
-export async function markRecentlyIssued(
+export async function markCertificateRecentlyIssued(
   client: Etcd3,
   host: string,
   { validFrom, validTo }: X509Certificate,
@@ -14,5 +14,7 @@ export async function markRecentlyIssued(
 }
 
 /** Whether a host's certificate is too new to be ordered again. @param entries the etcd entries under `/https/` */
-export const isRecentlyIssued = (host: string, entries: readonly { readonly key: string }[]): boolean =>
-  entries.some(({ key }) => key === `${RECENTLY_RENEWED_PREFIX}${host}`);
+export const wasCertificateRecentlyIssued = (
+  host: string,
+  entries: readonly { readonly key: string }[],
+): boolean => entries.some(({ key }) => key === `${RECENTLY_RENEWED_PREFIX}${host}`);

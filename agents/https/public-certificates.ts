@@ -1,9 +1,9 @@
 import type { Lease } from 'etcd3';
 import {
-  certificateDueAt,
+  nextCertificateOrderTime,
   publicHostNames,
   readPublicCertificates,
-  nextOrderAttemptAt,
+  certificateOrderRetryTime,
   type PublicDomains,
 } from '../../domain/discovery/https.ts';
 import {
@@ -22,11 +22,11 @@ import {
   type PublicCertificates as States,
 } from '../../domain/discovery/values.ts';
 import type { EtcdSession } from '../discovery/session.ts';
-import { readPrefixes } from '../discovery/snapshot.ts';
+import { readEtcdPrefixSnapshot } from '../discovery/snapshot.ts';
 import type { InstalledCertificates } from './installed.ts';
-import { findHostNameNowPointingHere } from './dns-checks.ts';
-import { isRecentlyIssued, markRecentlyIssued } from './new-certificates.ts';
-import { newAccountKey, thumbprintOf } from './lego.ts';
+import { findHostNameToRetryAfterDnsChange } from './dns-checks.ts';
+import { wasCertificateRecentlyIssued, markCertificateRecentlyIssued } from './new-certificates.ts';
+import { generateAcmeAccountKey, acmeAccountKeyThumbprint } from './lego.ts';
 import {
   ACME_ACCOUNT_KEY_OBJECT,
   parseCertificateBundle,
@@ -72,7 +72,7 @@ export class PublicCertificates {
 
   /** Installs missing certificates. The lock holder also orders one that is due. Returns when to run again. */
   async round(): Promise<number | undefined> {
-    const { byPrefix: below } = await readPrefixes(this.#session.client, [
+    const { byPrefix: below } = await readEtcdPrefixSnapshot(this.#session.client, [
       SERVICES_PREFIX,
       HTTPS_PREFIX,
       ROUTER_REPORTS_PREFIX,
@@ -83,20 +83,29 @@ export class PublicCertificates {
     for (const host of hosts) await this.#installFromStore(host, states[host]?.fingerprint);
     if (hosts.length === 0 || !(await this.#holdsLock(at(HTTPS_PREFIX)))) return undefined;
     const accountKey = (this.#accountKey ??= await this.#account());
-    if (!(await this.#areRoutersReady(thumbprintOf(accountKey), at(HTTPS_PREFIX), at(ROUTER_REPORTS_PREFIX))))
+    if (
+      !(await this.#areRoutersReady(
+        acmeAccountKeyThumbprint(accountKey),
+        at(HTTPS_PREFIX),
+        at(ROUTER_REPORTS_PREFIX),
+      ))
+    )
       return Date.now() + ROUTER_POLL_MS;
     await this.#deleteUnusedStates(hosts, states);
     // Skip recently issued certificates. To a border whose clock is ahead, even a new one looks due.
     const candidates = hosts.filter(
-      (host) => states[host]?.fingerprint === undefined || !isRecentlyIssued(host, at(HTTPS_PREFIX)),
+      (host) =>
+        states[host]?.fingerprint === undefined || !wasCertificateRecentlyIssued(host, at(HTTPS_PREFIX)),
     );
-    const first = candidates.toSorted((a, b) => certificateDueAt(states[a]) - certificateDueAt(states[b]))[0];
+    const first = candidates.toSorted(
+      (a, b) => nextCertificateOrderTime(states[a]) - nextCertificateOrderTime(states[b]),
+    )[0];
     if (first === undefined) return undefined;
-    const isDue = certificateDueAt(states[first]) <= this.#now();
+    const isDue = nextCertificateOrderTime(states[first]) <= this.#now();
     const next = isDue
       ? first
-      : await findHostNameNowPointingHere(candidates, states, this.#options.pointsHere);
-    if (next === undefined) return certificateDueAt(states[first]);
+      : await findHostNameToRetryAfterDnsChange(candidates, states, this.#options.pointsHere);
+    if (next === undefined) return nextCertificateOrderTime(states[first]);
     await this.#obtain(next, accountKey, states[next]);
     return Date.now();
   }
@@ -136,7 +145,7 @@ export class PublicCertificates {
     const { store } = this.#options;
     const existing = await store.get(ACME_ACCOUNT_KEY_OBJECT);
     if (existing !== undefined) return existing;
-    const created = newAccountKey();
+    const created = generateAcmeAccountKey();
     await store.put(ACME_ACCOUNT_KEY_OBJECT, created);
     return created;
   }
@@ -178,7 +187,8 @@ export class PublicCertificates {
       const pem = existing ?? (await order(host, accountKey, signal));
       const certificate = parseCertificateBundle(pem);
       if (!certificate) throw new Error('the certificate from the CA is invalid or does not match its key');
-      if (existing === undefined) await markRecentlyIssued(this.#session.client, host, certificate);
+      if (existing === undefined)
+        await markCertificateRecentlyIssued(this.#session.client, host, certificate);
       installed.write(host, pem);
       if (pem !== stored) await store.put(certificateObjectName(host), pem);
       await publish(certificateStatusOf(certificate));
@@ -187,7 +197,7 @@ export class PublicCertificates {
       if (signal.aborted) throw cause;
       const error = (cause as Error).message;
       const failures = (before?.failures ?? 0) + 1;
-      const retryAt = new Date(nextOrderAttemptAt(error, failures, this.#now())).toISOString();
+      const retryAt = new Date(certificateOrderRetryTime(error, failures, this.#now())).toISOString();
       const elsewhere = (await leadsHere(host)) ? undefined : true;
       await publish({ ...before, error, failures, retryAt, elsewhere });
       console.error(`cannot obtain a certificate for ${host}, next attempt at ${retryAt}: ${error}`);

@@ -1,8 +1,8 @@
 import type { Etcd3 } from 'etcd3';
 import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
-import { LEASE_SECONDS } from '../../domain/discovery/values.ts';
+import { DISCOVERY_LEASE_TTL_SECONDS } from '../../domain/discovery/values.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
-import { holdLease, runEtcdSessions, watchPrefixes } from '../discovery/session.ts';
+import { grantAndKeepAliveEtcdLease, runEtcdSessions, watchPrefixes } from '../discovery/session.ts';
 import { PublicCertificates, type PublicCertificatesOptions } from './public-certificates.ts';
 
 const INTERVAL_MS = 60_000;
@@ -13,9 +13,9 @@ export interface CertificateAgentOptions extends PublicCertificatesOptions {
 }
 
 /** Obtains and renews the certificates of the services' public host names until aborted. */
-export const runPublicCertificates = (options: CertificateAgentOptions): Promise<void> =>
+export const runPublicCertificateAgent = (options: CertificateAgentOptions): Promise<void> =>
   runEtcdSessions({ ...options, name: 'certificates' }, async (session) => {
-    const lease = await holdLease(session, LEASE_SECONDS);
+    const lease = await grantAndKeepAliveEtcdLease(session, DISCOVERY_LEASE_TTL_SECONDS);
     const certificates = new PublicCertificates(options, session, lease);
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, [SERVICES_PREFIX, HTTPS_PREFIX], trigger.fire);

@@ -20,7 +20,10 @@ const POLL_MS = 5_000;
 const MIN_RETRY_MS = 10_000;
 
 /** Keeps the sign-in secrets current until aborted. */
-export async function runSignInSecrets(options: SignInSecretsOptions, signal: AbortSignal): Promise<void> {
+export async function runSignInSecretsSync(
+  options: SignInSecretsOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const secrets = new SignInSecrets(options);
   const round = () =>
     secrets.round().catch((error: unknown) => {

@@ -43,7 +43,7 @@ export function nextCertificateRenewalAt(
 }
 
 /** What a renewal changed. Programs reload their certificates, but need a restart to pick up a new CA. */
-export type RenewalChange = 'nothing' | 'certificates' | 'authorities';
+export type CertificateRenewalOutcome = 'nothing' | 'certificates' | 'authorities';
 
 /** Writes the signed certificates and the CA certificates, and returns what changed. */
 export function installCertificates(
@@ -51,7 +51,7 @@ export function installCertificates(
   domain: string,
   document: MachineCertificates,
   missing: readonly MissingCertificate[],
-): RenewalChange {
+): CertificateRenewalOutcome {
   const authorities = authorityProfiles(domain).map(({ id, path }) => {
     const text = document.authorities[id];
     return text !== undefined && files.write({ path, text });

@@ -17,18 +17,18 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderConfigFiles } from '../configs/index.ts';
 import {
-  ensureKeys,
+  ensureKeysAndListCertsToRequest,
   writeRenewalMetrics,
   uploadSigningRequests,
   readCertificates,
-  unsignedProfileIds,
+  idsOfCertificatesNotYetIssued,
 } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
 import type { Systemd } from '../host/systemd.ts';
 import {
-  type RenewalChange,
+  type CertificateRenewalOutcome,
   nextCertificateRenewalAt,
   ensureServiceAccountKey,
   installCertificates,
@@ -86,7 +86,7 @@ function softwareOf(config: MachineConfig): MachineSoftware {
   };
 }
 
-const profilesOf = (config: MachineConfig, facts: NodeFacts) =>
+const profilesOf = (config: MachineConfig, facts: MachineMetadata) =>
   certificateProfiles({
     domain: config.domain,
     role: config.role,
@@ -104,18 +104,18 @@ const POLLS_BEFORE_RESEND = 60;
 async function obtainCertificates(
   { files, report, pollMs }: JoinDependencies,
   config: MachineConfig,
-  facts: NodeFacts,
+  facts: MachineMetadata,
   store: MachineStore,
-): Promise<RenewalChange> {
+): Promise<CertificateRenewalOutcome> {
   await report.enter('keys');
-  const missing = await ensureKeys(files, config.domain, profilesOf(config, facts));
+  const missing = await ensureKeysAndListCertsToRequest(files, config.domain, profilesOf(config, facts));
   if (missing.length === 0) return 'nothing';
   await report.enter('requests');
   await uploadSigningRequests(store, missing);
   await report.enter('certificates');
   for (let polls = 1; ; polls += 1) {
     const document = await readCertificates(store);
-    const pending = unsignedProfileIds(document, missing);
+    const pending = idsOfCertificatesNotYetIssued(document, missing);
     if (document && pending.length === 0) return installCertificates(files, config.domain, document, missing);
     await report.detail(`waiting for certificates: ${pending.join(', ')}`);
     // A request uploaded while others were being signed is older than the response, so the signer skips it.
@@ -133,7 +133,7 @@ const HOSTS_MARK = '# zonewright';
 function setHostname(
   files: MachineFiles,
   { role, slot }: MachineConfig,
-  { instanceId, privateIp }: NodeFacts,
+  { instanceId, privateIp }: MachineMetadata,
 ): void {
   const name = `${instanceId}.${role}-${slot}.zone.local`;
   files.write({ path: '/etc/hostname', text: `${name}\n` });
@@ -149,7 +149,7 @@ function setHostname(
 async function startUnits(
   systemd: Systemd,
   config: MachineConfig,
-  renewed: RenewalChange,
+  renewed: CertificateRenewalOutcome,
   hasConfigChanged: boolean,
 ): Promise<void> {
   const units = systemdUnitsOf(config);

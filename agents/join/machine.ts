@@ -1,7 +1,7 @@
 /** The join agent's interface to the machine that it runs on. Tests substitute their own. */
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineFiles } from '../host/files.ts';
-import type { NodeFacts } from '../host/metadata.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
 import type { Systemd } from '../host/systemd.ts';
 import type { JoinReport } from './report.ts';
@@ -10,7 +10,7 @@ export interface JoinDependencies {
   readonly files: MachineFiles;
   readonly systemd: Systemd;
   readonly report: JoinReport;
-  readonly readFacts: (config: MachineConfig) => Promise<NodeFacts>;
+  readonly readFacts: (config: MachineConfig) => Promise<MachineMetadata>;
   readonly openStore: (config: MachineConfig) => Promise<MachineStore>;
   readonly pollMs: number;
   /** How long units may take to become healthy before the join starts over. */

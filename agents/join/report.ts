@@ -1,4 +1,4 @@
-import type { JoinPhase, PhaseReport, MachineSoftware } from '../../domain/machine-config.ts';
+import type { JoinPhase, JoinPhaseReport, MachineSoftware } from '../../domain/machine-config.ts';
 import type { MachineStore } from '../host/store.ts';
 
 /** Reports the join's progress to the journal, and to the zone store once connected. Upload errors are only logged. */
@@ -44,7 +44,7 @@ export class JoinReport {
   async #send(): Promise<void> {
     const current = this.#history.at(-1);
     if (!this.#store || !current) return;
-    const report: PhaseReport = {
+    const report: JoinPhaseReport = {
       phase: current.phase,
       since: current.at,
       bootId: this.#bootId,

@@ -8,7 +8,7 @@ import {
   etcdMemberName,
   type MachineConfig,
 } from '../../domain/machine-config.ts';
-import type { NodeFacts } from '../host/metadata.ts';
+import type { MachineMetadata } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
 import type { JoinDependencies } from './machine.ts';
 
@@ -27,7 +27,7 @@ const STAGING = `${FOLDER}/restored`;
 export async function restoreEtcd(
   { files, report, pollMs, etcdutl = '/usr/local/bin/etcdutl' }: JoinDependencies,
   config: MachineConfig,
-  { privateIp }: NodeFacts,
+  { privateIp }: MachineMetadata,
   store: MachineStore,
 ): Promise<void> {
   const { restore, token, initialCluster } = config.cluster.etcd;

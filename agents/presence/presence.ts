@@ -7,24 +7,24 @@ import {
 } from '../../domain/discovery/keys.ts';
 import {
   agentLivenessSchema,
-  LEASE_SECONDS,
+  DISCOVERY_LEASE_TTL_SECONDS,
   type InstanceRegistration,
 } from '../../domain/discovery/values.ts';
 import { commitInBatches, deleteOp } from '../discovery/transactions.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import {
-  holdLease,
+  grantAndKeepAliveEtcdLease,
   runEtcdSessions,
   type EtcdSession,
   type EtcdSessionOptions,
 } from '../discovery/session.ts';
-import { readPrefixes } from '../discovery/snapshot.ts';
+import { readEtcdPrefixSnapshot } from '../discovery/snapshot.ts';
 import { ReadinessGates } from './gates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { KubernetesApi } from '../host/kubernetes.ts';
 import { NodePods, type Pod } from '../host/pods.ts';
 import { podRegistrationOf, isServing } from './pod.ts';
-import { ServiceUnits } from './units.ts';
+import { SystemdServiceRunner } from './units.ts';
 
 export interface RegistrationAgentOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** The Kubernetes node name. */
@@ -49,7 +49,7 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
   const trigger = new ReconcileTrigger();
   const pods = new NodePods(api, node);
   const gates = new ReadinessGates(api, signal, () => pods.onChange());
-  const units = new ServiceUnits(files, node, () => pods.onChange());
+  const units = new SystemdServiceRunner(files, node, () => pods.onChange());
   pods.onChange = () => {
     gates.reconcile(pods.all());
     units.reconcile(pods.all());
@@ -58,7 +58,7 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
   await Promise.all([
     pods.follow(signal),
     runEtcdSessions({ ...options, name: 'presence' }, async (session) => {
-      const lease = await holdLease(session, LEASE_SECONDS);
+      const lease = await grantAndKeepAliveEtcdLease(session, DISCOVERY_LEASE_TTL_SECONDS);
       const keys = new RegistrationKeys(options, session, lease);
       try {
         await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
@@ -88,7 +88,7 @@ class RegistrationKeys {
 
   async round(pods: NodePods): Promise<undefined> {
     const prefix = nodePrefix(this.#options.node);
-    const { byPrefix: below } = await readPrefixes(this.#client, [prefix]);
+    const { byPrefix: below } = await readEtcdPrefixSnapshot(this.#client, [prefix]);
     const existing = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));
     const wanted = pods.hasSynced ? this.#registrationsOf(pods.all()) : this.#inherited(existing);
     const mark = agentLivenessKey(this.#options.node);

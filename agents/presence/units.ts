@@ -21,7 +21,7 @@ interface Instance extends PodRegistration {
 }
 
 /** Runs services that are systemd units. Each runs in the network namespace of a placeholder pod, and stops with it. */
-export class ServiceUnits {
+export class SystemdServiceRunner {
   readonly #files: MachineFiles;
   readonly #node: string;
   readonly #requeue: () => void;

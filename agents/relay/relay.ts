@@ -5,8 +5,8 @@
  */
 import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { readStored } from '../../domain/store/formats.ts';
-import { servicesAuthorityKey } from '../../domain/zone/steps/access-steps.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import { servicesCaCertificateStoreKey } from '../../domain/zone/steps/access-steps.ts';
 import { externalHostStoreKeys, externalHostInvitationSchema, isExternalHostId } from '../../domain/hosts.ts';
 import { RELAYED_STORE_KEYS } from '../host/relayed-store.ts';
 import type { MachineStore } from '../host/store.ts';
@@ -40,7 +40,7 @@ export async function handleRelayRequest(
       410,
       `${zone} expects no such host: the join of this non-EC2 host has not begun or has failed, or it was removed`,
     ];
-  const invitation = readStored(externalHostInvitationSchema, text, keys.invitation);
+  const invitation = parseStoredJsonText(externalHostInvitationSchema, text, keys.invitation);
   if (from !== invitation.address)
     return [403, `the request came from ${from}, but the join script was issued for a different address`];
   if (key === 'claim') return claim(store, keys.claim, invitation, request);
@@ -48,7 +48,7 @@ export async function handleRelayRequest(
   const own = key.startsWith(RELAYED_STORE_KEYS.prefix) ? key.slice(RELAYED_STORE_KEYS.prefix.length) : '';
   if (body !== undefined && WRITABLE_KEYS.test(own))
     return store.put(invitation.prefix + own, body).then(() => [200, '']);
-  const isCommon = key === servicesAuthorityKey({ facts: { storePrefix }, zone });
+  const isCommon = key === servicesCaCertificateStoreKey({ facts: { storePrefix }, zone });
   if (body !== undefined || !(isCommon || READABLE_KEYS.test(own)))
     return [403, 'non-EC2 hosts may not access this key of the zone store'];
   const found = await store.get(isCommon ? key : invitation.prefix + own);

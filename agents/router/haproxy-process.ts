@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 
 /** The state of a service instance in an HAProxy process. */
-export interface ServerState {
+export interface HaproxyServerState {
   readonly address: string;
   /** True if the server is in maintenance and gets no new requests. */
   readonly isOut: boolean;
@@ -18,7 +18,7 @@ export interface RouterProcess {
   /** The `description` directive of the loaded config. */
   readonly description: string | undefined;
   /** Service instances by `<backend>/<server>`. */
-  readonly servers: ReadonlyMap<string, ServerState>;
+  readonly servers: ReadonlyMap<string, HaproxyServerState>;
 }
 
 export interface HaproxyState {
@@ -147,7 +147,7 @@ export function parseHaproxyProcesses(response: string): {
 const SERVICE_BACKEND = /^service_/;
 
 /** Parses the CSV output of `show stat`. */
-export function parseHaproxyServers(response: string): ReadonlyMap<string, ServerState> {
+export function parseHaproxyServers(response: string): ReadonlyMap<string, HaproxyServerState> {
   const lines = response.split('\n');
   const head = lines.findIndex((line) => line.startsWith('# pxname,'));
   const names = (lines[head] ?? '').slice(2).split(',');

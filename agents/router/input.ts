@@ -7,7 +7,7 @@ import {
   SERVICES_PREFIX,
 } from '../../domain/discovery/keys.ts';
 import type { EtcdEntry, ServiceRoutes } from '../../domain/discovery/values.ts';
-import { readPrefixes } from '../discovery/snapshot.ts';
+import { readEtcdPrefixSnapshot } from '../discovery/snapshot.ts';
 
 export interface RouterInput {
   readonly services: readonly EtcdEntry[];
@@ -30,7 +30,7 @@ export interface RouterInput {
  * @param prefixes `/services/`, and the certificate prefix if the zone has HTTPS
  */
 export async function readRouterInput(client: Etcd3, prefixes: readonly string[]): Promise<RouterInput> {
-  const { revision, byPrefix: below } = await readPrefixes(client, prefixes);
+  const { revision, byPrefix: below } = await readEtcdPrefixSnapshot(client, prefixes);
   const { kvs } = await client.get(ROUTING_CHANGED_KEY).revision(revision).exec();
   const changed = Number(kvs[0]?.mod_revision ?? 0);
   const https = below.get(HTTPS_PREFIX) ?? [];

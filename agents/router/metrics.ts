@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { Gauge, Registry } from 'prom-client';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
-import { RENEWAL_OVERDUE_METRIC, renewalOverdueAt } from '../../domain/machines/monitoring.ts';
+import { RENEWAL_OVERDUE_METRIC, certificateRenewalOverdueTime } from '../../domain/machines/monitoring.ts';
 
 export class RouterMetrics {
   readonly #registry = new Registry();
@@ -30,7 +30,10 @@ export class RouterMetrics {
     this.#late.reset();
     for (const [certificate, { renewAt, notAfter }] of Object.entries(readPublicCertificates(https)))
       if (notAfter !== undefined && renewAt !== undefined)
-        this.#late.set({ certificate }, renewalOverdueAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000);
+        this.#late.set(
+          { certificate },
+          certificateRenewalOverdueTime(Date.parse(renewAt), Date.parse(notAfter)) / 1_000,
+        );
   }
 
   /** Serves the metrics over HTTP until aborted. @param address host and port, e.g. `127.0.0.1:9466` */

@@ -2,18 +2,18 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { nodeRouterKey } from '../../domain/discovery/keys.ts';
+import { nodeRouterReportKey } from '../../domain/discovery/keys.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR } from '../../domain/machines/haproxy.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { connectToDiscoveryEtcd } from '../discovery/client.ts';
-import { discoveryAccess } from '../host/settings.ts';
+import { discoveryEtcdConnectionSettings } from '../host/settings.ts';
 import { HaproxyProcess } from './haproxy-process.ts';
 import { runRouter } from './router.ts';
 
 /** Returns the settings of a worker node's router. They differ from a border's, as a zone can have hundreds of nodes. */
 export const nodeRouterSettings = (node: string, privateIp: string) => ({
-  key: nodeRouterKey(node),
+  key: nodeRouterReportKey(node),
   /** TTL of the router's etcd lease, and so how long a rollout waits for the router of a dead node. */
   leaseSeconds: 20,
   /** Resync interval. It is long, because an etcd watch delivers changes and the resync only catches missed ones. */
@@ -37,7 +37,8 @@ export async function runNodeRouter({ signal, config, node, privateIp }: NodeRou
     ...options,
     signal,
     file: ROUTER_CONFIG_PATH,
-    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-node'), options.key),
+    open: () =>
+      connectToDiscoveryEtcd(discoveryEtcdConnectionSettings(config, 'discovery-node'), options.key),
     haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKET_DIR}/master.sock`),
     settings: { ...options.settings, statsSocket: `${ROUTER_SOCKET_DIR}/stats.sock` },
     servicesAuthority: authorityProfile('services', config.domain).path,

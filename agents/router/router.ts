@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
 import { renderHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
-import { LEASE_SECONDS, type RouterReport } from '../../domain/discovery/values.ts';
+import { DISCOVERY_LEASE_TTL_SECONDS, type RouterReport } from '../../domain/discovery/values.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import {
-  holdLease,
+  grantAndKeepAliveEtcdLease,
   runEtcdSessions,
   watchPrefixes,
   type EtcdSession,
@@ -53,9 +53,9 @@ export async function runRouter(options: RouterOptions): Promise<void> {
   const configuration = new RouterConfiguration(options.file, options.haproxy);
   configuration.ensure(renderHaproxy(new Map(), options.settings));
   const drained = new DrainTracker();
-  const { leaseSeconds = LEASE_SECONDS, everyMs = INTERVAL_MS } = options;
+  const { leaseSeconds = DISCOVERY_LEASE_TTL_SECONDS, everyMs = INTERVAL_MS } = options;
   await runEtcdSessions({ ...options, name: 'router' }, async (session) => {
-    const lease = await holdLease(session, leaseSeconds);
+    const lease = await grantAndKeepAliveEtcdLease(session, leaseSeconds);
     const router = new Router(options, configuration, drained, session, lease);
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, prefixesOf(options), trigger.fire);

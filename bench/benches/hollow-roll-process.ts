@@ -2,7 +2,7 @@
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
@@ -50,7 +50,7 @@ try {
 process.send?.(figures.all(), () => process.exit(0));
 
 async function measure(size: number, image: string, group: string): Promise<void> {
-  const load = startLoad({
+  const load = startHttpLoadGenerator({
     url: `http://127.0.0.1:${lab.zone.border.httpPort}/`,
     host: `web-${size}.${lab.zoneState.domain}`,
     rate: RATE,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
 import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
@@ -61,7 +61,7 @@ async function rollOnce(one: Round, figures: Measurements): Promise<void> {
   };
   const options = ['--soak', '1s', '--yes'];
   await runCli(['service', 'apply', file(`v${round}`), '--zone', ZONE, ...options]);
-  const load = startLoad({
+  const load = startHttpLoadGenerator({
     url: `http://${borders[0]}/`,
     host: `web.${domain}`,
     rate: RATE,

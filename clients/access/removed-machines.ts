@@ -11,7 +11,7 @@ import { findMachine, listZoneMachines } from '../zones/machines.ts';
  *
  * @throws {ClientError} if the zone never had this machine, or does not store the logs of removed machines
  */
-export async function findRemovedInstance(
+export async function findInstanceIdOfRemovedMachine(
   context: ZonewrightContext,
   manifest: ZoneManifest,
   name: string,

@@ -1,9 +1,9 @@
 /** Commands, flags and values that an earlier release had. They work, print a note on stderr, and are hidden from help. */
 import { Option } from 'commander';
 import type { CliCommand } from './shared/command.ts';
-import { noteDeprecated } from '../../connections/deprecation.ts';
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { OUTCOMES } from '../../domain/operations/states.ts';
-import { addChoiceCommand } from './op/decide.ts';
+import { addDecisionShortcutCommand } from './op/decide.ts';
 
 export function addDeprecatedSpellings(program: CliCommand): void {
   addOpSkip(commandAt(program, 'op'));
@@ -20,8 +20,8 @@ function commandAt(program: CliCommand, ...path: readonly string[]): CliCommand 
 }
 
 function addOpSkip(op: CliCommand): void {
-  addChoiceCommand(op, 'skip', { hidden: true }).hook('preAction', () =>
-    noteDeprecated('"op skip": use "op decide <operation> skip"'),
+  addDecisionShortcutCommand(op, 'skip', { hidden: true }).hook('preAction', () =>
+    printDeprecationWarning('"op skip": use "op decide <operation> skip"'),
   );
 }
 
@@ -39,7 +39,7 @@ function acceptOutcomeAsState(list: CliCommand): void {
   list.hook('preAction', () => {
     const value = list.getOptionValue('state') as string | undefined;
     if (!isOutcome(value)) return;
-    noteDeprecated(`"op list --state ${value}": use --outcome`);
+    printDeprecationWarning(`"op list --state ${value}": use --outcome`);
     list.setOptionValue('outcome', value).setOptionValue('state', undefined);
   });
 }
@@ -49,7 +49,7 @@ function acceptZoneFlag(list: CliCommand): void {
   list.addOption(new Option('--zone <zone>').hideHelp()).hook('preAction', () => {
     const zone = list.getOptionValue('zone') as string | undefined;
     if (zone === undefined) return;
-    noteDeprecated('"service list --zone <zone>": use "service list <zone>"');
+    printDeprecationWarning('"service list --zone <zone>": use "service list <zone>"');
     if ((list.processedArgs[0] ?? zone) !== zone)
       list.error(`error: --zone ${zone} contradicts the zone argument ${list.processedArgs[0]}`);
     list.processedArgs[0] = zone;

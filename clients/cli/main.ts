@@ -13,7 +13,7 @@ const program = buildProgram();
 const run = () => runCommand(program, args, createOutput({ json: args.includes('--json') }));
 process.exitCode =
   isTracingEnabled() && !isServer
-    ? await (await import('./traced.ts')).runTraced(program, args, run)
+    ? await (await import('./traced.ts')).runCommandWithTracing(program, args, run)
     : await run();
 // Open connections and pollers would keep a failed server alive, and its supervisor would not restart it.
 if (process.exitCode !== 0 && isServer) process.exit();

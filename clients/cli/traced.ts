@@ -8,7 +8,7 @@ const EXPORT_TIMEOUT_MS = '2000';
 /** Subcommands that run a server. They get no root span, because the requests that they serve are unrelated. */
 const SERVING = ['serve', 'dashboard'];
 
-export async function runTraced(
+export async function runCommandWithTracing(
   program: Command,
   args: readonly string[],
   run: () => Promise<ExitCode>,

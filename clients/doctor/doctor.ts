@@ -13,9 +13,13 @@ import { validateZoneFile } from '../zones/prepare.ts';
 import { zoneStoreIssues } from '../zone-store.ts';
 import { dnsDelegationIssues } from '../delegation.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
-import { workerPermissionIssues, workerPrincipalArns, type DoctorContext } from './permissions.ts';
+import {
+  findMissingTemporalWorkerPermissions,
+  temporalWorkerPrincipalArns,
+  type DoctorContext,
+} from './permissions.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
-import { volumeKeyIssues } from './volume-keys.ts';
+import { findEbsKmsKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
 import { temporalTlsIssues } from '../temporal-identity.ts';
 
@@ -87,7 +91,7 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
   return [
     ...roles.map((role): Check => [
       `permissions of ${role}`,
-      (skip) => workerPermissionIssues(examiner, role, skip),
+      (skip) => findMissingTemporalWorkerPermissions(examiner, role, skip),
     ]),
     ['store', () => checkStore(examiner, roles)],
     ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
@@ -98,8 +102,8 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
       async (skip) => {
         // Ignore an invalid file here: the file's own check reports it.
         const read = file === undefined ? undefined : await readZoneSpec(file).catch(() => undefined);
-        const principals = () => workerPrincipalArns(examiner, 'aws');
-        return volumeKeyIssues(aws, { accountId: caller.accountId, principals, spec: read?.spec }, skip);
+        const principals = () => temporalWorkerPrincipalArns(examiner, 'aws');
+        return findEbsKmsKeyIssues(aws, { accountId: caller.accountId, principals, spec: read?.spec }, skip);
       },
     ],
     ...zone,

@@ -9,7 +9,7 @@ import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import {
   workerPolicy,
-  type IamPolicyArnParams,
+  type PolicyAccountContext,
   type PolicyStatement,
 } from '../../domain/iam/worker-policies.ts';
 import { getCallerIdentity, type AwsCallerIdentity } from '../account.ts';
@@ -27,7 +27,7 @@ export interface DoctorContext {
  * Finds the actions that a worker needs but its principal is denied. The principal is the role named in the context. If
  * none is named, a worker runs as the caller or with the instance profile from `aws setup`, and both are checked.
  */
-export async function workerPermissionIssues(
+export async function findMissingTemporalWorkerPermissions(
   doctor: DoctorContext,
   host: WorkerRole,
   skip: SkippedCheckReporter,
@@ -52,7 +52,7 @@ export async function workerPermissionIssues(
     return value.length === 0 ? [] : [{ path: `permissions of ${principal}`, value, expected }];
   };
   try {
-    const [principal = caller.arn, stackRole] = await workerPrincipalArns(doctor, host);
+    const [principal = caller.arn, stackRole] = await temporalWorkerPrincipalArns(doctor, host);
     return [
       ...issues,
       ...lacking(principal, [...refused, ...(await simulateAll(aws, place, principal, untested))]),
@@ -114,7 +114,7 @@ async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role
  * Returns the ARNs that a Temporal worker might run as: the role that the context names, or otherwise the caller and
  * the role from the `aws setup` stack, if that exists.
  */
-export async function workerPrincipalArns(
+export async function temporalWorkerPrincipalArns(
   { aws, context, caller }: DoctorContext,
   host: WorkerRole,
 ): Promise<string[]> {
@@ -151,7 +151,7 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
 /** Returns the actions that IAM's simulator denies. Requests are sequential, because IAM has low rate limits. */
 async function simulateAll(
   aws: AwsClients,
-  place: IamPolicyArnParams,
+  place: PolicyAccountContext,
   principal: string,
   statements: readonly PolicyStatement[],
 ): Promise<string[]> {
@@ -322,7 +322,7 @@ const TYPES: readonly (readonly [actions: RegExp, type: string])[] = [
 export function arnsForPolicySimulation(
   action: string,
   patterns: readonly string[],
-  { region, accountId }: IamPolicyArnParams,
+  { region, accountId }: PolicyAccountContext,
 ): string[] {
   if (patterns.includes('*')) return ['*'];
   const [, example] = EXAMPLES.find(([actions]) => actions.test(action)) ?? [];

@@ -6,7 +6,7 @@ import { VOLUME_KEY_ACTIONS } from '../../domain/aws/volume-keys.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 
-export interface VolumeKeyUsage {
+export interface EbsKmsKeyUsage {
   readonly accountId: string;
   /** Returns the ARNs of the IAM users or roles that might launch the zone's machines. */
   readonly principals: () => Promise<readonly string[]>;
@@ -14,9 +14,9 @@ export interface VolumeKeyUsage {
 }
 
 /** Checks the account's default key for EBS and every `kmsKey` of the zone file. */
-export async function volumeKeyIssues(
+export async function findEbsKmsKeyIssues(
   aws: AwsClients,
-  use: VolumeKeyUsage,
+  use: EbsKmsKeyUsage,
   skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const ofAccount = await aws.ec2
@@ -65,7 +65,7 @@ function keysOf({
 async function whyUnusable(
   { kms }: AwsClients,
   KeyId: string,
-  use: VolumeKeyUsage,
+  use: EbsKmsKeyUsage,
   skip: SkippedCheckReporter,
 ): Promise<string | undefined> {
   const { DescribeKeyCommand, GetKeyPolicyCommand, NotFoundException } = loadKmsSdk();

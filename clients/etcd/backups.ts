@@ -1,7 +1,11 @@
 /** Reads a zone's etcd backups and retention settings from the zone store. */
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import type { Backup, BackupStore } from '../../domain/etcd/catalogue.ts';
-import { changeRetention, readRetention, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import {
+  updateRetentionRecord,
+  readRetention,
+  type RetentionRecord,
+} from '../../domain/etcd/retention-record.ts';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -16,16 +20,16 @@ export const listZoneBackups = (context: ZonewrightContext, zone: string): Promi
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
 
 /** Reads a zone's retention rules and pinned backups. */
-export const readZoneRetention = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>
+export const readZoneBackupRetention = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>
   withAws(context, (aws) => readRetention(storeOf(aws, context.store.bucket), zone));
 
 /** Applies `change` to the zone's retention record and stores the result. */
-export const updateZoneRetention = (
+export const updateZoneBackupRetention = (
   context: ZonewrightContext,
   zone: string,
   change: (record: RetentionRecord) => RetentionRecord,
 ): Promise<RetentionRecord> =>
-  withAws(context, (aws) => changeRetention(storeOf(aws, context.store.bucket), zone, change));
+  withAws(context, (aws) => updateRetentionRecord(storeOf(aws, context.store.bucket), zone, change));
 
 const storeOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
   list: (prefix) => listObjects(aws, bucket, prefix),

@@ -2,9 +2,14 @@
 import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
-import { withoutPin, withPin, type Pin } from '../../domain/etcd/retention-record.ts';
+import { withBackupUnpinned, withBackupPinned, type BackupPin } from '../../domain/etcd/retention-record.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { listZoneBackups, updateZoneRetention, chooseBackup, readZoneRetention } from './backups.ts';
+import {
+  listZoneBackups,
+  updateZoneBackupRetention,
+  chooseBackup,
+  readZoneBackupRetention,
+} from './backups.ts';
 
 export interface PinnedBackup {
   readonly zone: string;
@@ -12,7 +17,7 @@ export interface PinnedBackup {
 }
 
 /** Exempts a backup from retention. @throws {ClientError} if it does not exist or has not passed a test restore */
-export async function pinBackup(name: string, wanted: string, pin: Pin): Promise<PinnedBackup> {
+export async function pinBackup(name: string, wanted: string, pin: BackupPin): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);
   const fit = { isFit: isProven, what: 'proven backup' };
@@ -23,7 +28,7 @@ export async function pinBackup(name: string, wanted: string, pin: Pin): Promise
       expectation: `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup}"`,
     });
   }
-  await updateZoneRetention(context, zone, (record) => withPin(record, backup, pin));
+  await updateZoneBackupRetention(context, zone, (record) => withBackupPinned(record, backup, pin));
   return { zone, backup };
 }
 
@@ -31,10 +36,10 @@ export async function pinBackup(name: string, wanted: string, pin: Pin): Promise
 export async function unpinBackup(name: string, wanted: string): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);
-  const { pins } = await readZoneRetention(context, zone);
+  const { pins } = await readZoneBackupRetention(context, zone);
   const isFit = (one: Backup): boolean => pins[one.backup] !== undefined;
   const backups = await listZoneBackups(context, zone);
   const { backup } = chooseBackup(backups, wanted, zone, { isFit, what: 'pinned backup' });
-  await updateZoneRetention(context, zone, (record) => withoutPin(record, backup));
+  await updateZoneBackupRetention(context, zone, (record) => withBackupUnpinned(record, backup));
   return { zone, backup };
 }

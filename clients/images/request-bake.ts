@@ -5,7 +5,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { testedKubernetesVersion, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { verifyAccount } from '../account.ts';
+import { verifyAwsAccount } from '../account.ts';
 import { assertWithinQuotas } from '../quotas.ts';
 import { chooseAvailabilityZones } from '../offers.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
@@ -30,14 +30,14 @@ export interface BakeRequest {
 }
 
 /** Overrides for the builder instance. */
-export interface BuilderOptions {
+export interface BuilderInstanceOptions {
   /** Where to launch the builder. Default: any availability zone that offers the instance type. */
   readonly availabilityZone?: string;
   /** The builder's EC2 instance type. Default: the recipe's instance type. */
   readonly instanceType?: string;
 }
 
-export interface BakeRequestOptions extends BuilderOptions {
+export interface BakeRequestOptions extends BuilderInstanceOptions {
   readonly folder: string;
   readonly resolveTool: ToolResolver;
   readonly extras?: readonly ImageFeature[];
@@ -109,10 +109,10 @@ async function resolveInAws(
   aws: AwsClients,
   file: string,
   source: string,
-  { architecture, ...builder }: Pick<Recipe, 'architecture' | 'instanceType'> & BuilderOptions,
+  { architecture, ...builder }: Pick<Recipe, 'architecture' | 'instanceType'> & BuilderInstanceOptions,
 ) {
   const [accountId, sourceImage, [availabilityZone = '']] = await Promise.all([
-    verifyAccount(aws, context),
+    verifyAwsAccount(aws, context),
     findSourceImage(aws, source, architecture),
     chooseAvailabilityZones(aws, file, architecture, [{ path: 'instanceType', ...builder }]),
   ]);

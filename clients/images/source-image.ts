@@ -26,7 +26,7 @@ export interface SourceImage {
 }
 
 /** The facts about an image that are known even before it is baked. */
-export type ImageFacts = Pick<SourceImage, 'architecture' | 'kubernetes'>;
+export type ImageArchAndVersion = Pick<SourceImage, 'architecture' | 'kubernetes'>;
 
 type Ec2 = Pick<AwsClients, 'ec2'>;
 

@@ -5,7 +5,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listBackups } from '../etcd/backups.ts';
-import { listManifests } from '../zones/manifests.ts';
+import { listZoneManifests } from '../zones/manifests.ts';
 
 /** How long to cache the metrics. Backups are typically hourly, and a refresh reads every retained backup's record. */
 const REFRESH_MS = 5 * 60_000;
@@ -43,7 +43,7 @@ export class BackupMetrics {
     const { bucket } = this.#context.store;
     const found = await withAws(this.#context, async (aws) => {
       // An unreadable manifest fails the collector: skipping the zone would silence its backup alerts.
-      const zones = (await listManifests(aws, bucket)).filter(({ state }) => state === 'active');
+      const zones = (await listZoneManifests(aws, bucket)).filter(({ state }) => state === 'active');
       return Promise.all(
         zones.map(async (zone) => ({ zone, backups: await listBackups(aws, bucket, zone.zone) })),
       );

@@ -5,7 +5,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
-import { listManifests } from '../zones/manifests.ts';
+import { listZoneManifests } from '../zones/manifests.ts';
 
 /** How long to cache the metrics. Each refresh reads one S3 object per machine. */
 const REFRESH_MS = 15 * MINUTE;
@@ -41,7 +41,7 @@ export class CertificateMetrics {
     const now = Date.now();
     if (now - this.#readAt < REFRESH_MS) return;
     const context = this.#context;
-    const manifests = await withAws(context, (aws) => listManifests(aws, context.store.bucket));
+    const manifests = await withAws(context, (aws) => listZoneManifests(aws, context.store.bucket));
     const found = await Promise.all(
       manifests
         .filter(({ state }) => state === 'active')

@@ -1,12 +1,12 @@
 import type { TemporalSession } from '../../connections/session.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import {
-  hasDynamicTargets,
+  hasDynamicScrapeTargets,
   scrapeTargets,
   type PrometheusTargetGroup,
 } from '../../domain/services/state/metrics-targets.ts';
 import { readZoneState } from '../services/zone-state.ts';
-import { queryDiscovery } from '../zones/inspect.ts';
+import { queryServiceDiscoveryState } from '../zones/inspect.ts';
 
 /**
  * Lists the current Prometheus scrape targets of a zone's services.
@@ -19,8 +19,8 @@ export async function readScrapeTargets(
   name: string,
 ): Promise<PrometheusTargetGroup[]> {
   const zoneState = await readZoneState(context, name);
-  if (!hasDynamicTargets(zoneState)) return scrapeTargets(zoneState, {});
-  const found = await queryDiscovery(client, zoneState.zone);
+  if (!hasDynamicScrapeTargets(zoneState)) return scrapeTargets(zoneState, {});
+  const found = await queryServiceDiscoveryState(client, zoneState.zone);
   if (found === undefined)
     throw new ClientError(
       EXIT.failed,

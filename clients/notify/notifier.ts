@@ -8,15 +8,15 @@ import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-s
 import { truncate } from '../../domain/text/truncate.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { waitForOperationEnd } from '../operations/outcome.ts';
 import { checkTaskQueues, type QueueStatus } from '../operations/queues.ts';
-import { listManifests } from '../zones/manifests.ts';
+import { listZoneManifests } from '../zones/manifests.ts';
 import type { NotificationEvent, Notification } from './notification.ts';
 import {
   pruneOutbox,
-  EVENT_GRACE_MS,
+  EVENT_DEDUPLICATION_WINDOW_MS,
   MAX_DELIVERY_ATTEMPTS,
   addToOutbox,
   OUTBOX_KEY,
@@ -83,7 +83,7 @@ export class Notifier {
   }
 
   async #detectEvents({ began, lookedAt }: Outbox, now: number): Promise<DetectedEvent[]> {
-    const since = new Date(Date.parse(lookedAt) - EVENT_GRACE_MS);
+    const since = new Date(Date.parse(lookedAt) - EVENT_DEDUPLICATION_WINDOW_MS);
     const operations = await listOperations(this.#options.session.client, { since, limit: MAX_OPERATIONS });
     if (now - this.#queuesAt >= MINUTE) {
       this.#queuesAt = now;
@@ -97,7 +97,7 @@ export class Notifier {
 
   async #unserved(): Promise<DetectedEvent[]> {
     const { session, aws } = this.#options;
-    const manifests = await listManifests(aws, session.context.store.bucket, ({ message }) =>
+    const manifests = await listZoneManifests(aws, session.context.store.bucket, ({ message }) =>
       this.#options.log(message),
     );
     const zones = manifests.filter(({ state }) => state === 'active').map(({ zone }) => zone);
@@ -159,7 +159,10 @@ export class Notifier {
     const { bucket, key } = this.#outboxLocation;
     const stored = await readTextWithEtag(this.#options.aws, bucket, key);
     return (
-      stored && { outbox: readStored(outboxSchema, stored.text, `"${bucket}/${key}"`), etag: stored.etag }
+      stored && {
+        outbox: parseStoredJsonText(outboxSchema, stored.text, `"${bucket}/${key}"`),
+        etag: stored.etag,
+      }
     );
   }
 

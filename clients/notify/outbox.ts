@@ -15,7 +15,7 @@ export const OUTBOX_KEY = 'notifications/outbox.json';
  * The longest expected delay before an ended operation appears in Temporal's workflow list. An event that recurs within
  * this time is not reported again.
  */
-export const EVENT_GRACE_MS = 5 * MINUTE;
+export const EVENT_DEDUPLICATION_WINDOW_MS = 5 * MINUTE;
 const MAX_BACKOFF_MS = 10 * MINUTE;
 /** How often to try delivering a notification. With backoff, the attempts span about a day. */
 export const MAX_DELIVERY_ATTEMPTS = 150;
@@ -53,7 +53,8 @@ export function pruneOutbox(
     for (const name of Object.keys(to)) if (!receivers.some((one) => one.name === name)) delete to[name];
     const { event, at } = notification;
     const isUndelivered = (event === 'done' || event === 'failed') && Object.keys(to).length > 0;
-    if (!activeKeys.has(key) && !isUndelivered && Date.parse(at) < now - EVENT_GRACE_MS) delete events[key];
+    if (!activeKeys.has(key) && !isUndelivered && Date.parse(at) < now - EVENT_DEDUPLICATION_WINDOW_MS)
+      delete events[key];
   }
 }
 

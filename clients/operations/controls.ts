@@ -10,7 +10,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { firstRunOf } from '../../domain/operations/operation-id.ts';
+import { firstRunIdOf } from '../../domain/operations/operation-id.ts';
 import { withRedactedReason } from '../../domain/text/actors.ts';
 import { currentUserIdentity } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
@@ -49,7 +49,7 @@ export async function controlOperation(
   if (tooLong !== undefined) throw new InvalidInput(`the request to ${control} "${name}"`, [tooLong]);
   const operation = await describeWorkflow(client, name);
   // Address the workflow's whole chain of runs, because Continue-As-New can start a new run at any moment.
-  const firstExecutionRunId = firstRunOf(operation);
+  const firstExecutionRunId = firstRunIdOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
   const args: [object] = [{ actor: currentUserIdentity(), ...withRedactedReason(request) }];
   const send = (timeoutMs: number): Promise<string> =>

@@ -1,6 +1,6 @@
 /** Finds an operation by its workflow id, or by the id with a run suffix that tags, records and commands use. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
-import { noteDeprecated } from '../../connections/deprecation.ts';
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
@@ -50,10 +50,10 @@ export class UnknownOperation extends ClientError {
 }
 
 /** Visibility query term that excludes runs that continued as new, so that each operation appears once. */
-export const LAST_RUN_QUERY_TERM = "ExecutionStatus != 'ContinuedAsNew'";
+export const EXCLUDE_CONTINUED_AS_NEW_FILTER = "ExecutionStatus != 'ContinuedAsNew'";
 
 async function earlierRun(client: Client, workflowId: string, name: string): Promise<string | undefined> {
-  const query = `${visibilityEqualsCondition('WorkflowId', workflowId)} AND ${LAST_RUN_QUERY_TERM}`;
+  const query = `${visibilityEqualsCondition('WorkflowId', workflowId)} AND ${EXCLUDE_CONTINUED_AS_NEW_FILTER}`;
   for await (const info of client.workflow.list({ query }))
     if (operationIdOfRun(info) === name) return info.runId;
   return undefined;
@@ -72,7 +72,7 @@ async function describeByDeprecatedId(
   for (const workflowId of [currentId, id]) {
     try {
       const found = await client.workflow.getHandle(workflowId).describe();
-      if (workflowId === currentId) noteDeprecated(`operation id "${id}": use "${currentId}"`);
+      if (workflowId === currentId) printDeprecationWarning(`operation id "${id}": use "${currentId}"`);
       return found;
     } catch (error) {
       if (!(error instanceof WorkflowNotFoundError)) throw error;

@@ -2,19 +2,19 @@
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { DefaultFailureConverter, defaultPayloadConverter } from '@temporalio/common';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { canBeQueried, unpolledQueues } from '../../connections/pollers.ts';
+import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { describeWorkflow } from './describe.ts';
 import { waitForOperationEnd, type OperationFailure } from './outcome.ts';
-import { isErrorRetry } from './retries.ts';
+import { isRetryCausedByError } from './retries.ts';
 
 /** If a query takes longer than this, assume that no worker is available. */
 const QUERY_TIMEOUT_MS = 3_000;
 /** Timeout for a query on a closed workflow, which a worker can answer only after replaying the whole history. */
 const REPLAY_TIMEOUT_MS = 12_000;
 
-export interface ExplainResult {
+export interface OperationStatusWithSource {
   readonly explanation: Explanation;
   /** Source of the status: a live query (`operation`), the workflow's memo (`memo`) or the zone store (`record`). */
   readonly from: 'operation' | 'memo' | 'record';
@@ -29,11 +29,15 @@ export interface ExplainResult {
 }
 
 /** Explains why an operation is waiting, or how it ended. Works even if no worker is running. */
-export async function explainOperation(client: Client, name: string, run?: string): Promise<ExplainResult> {
+export async function explainOperation(
+  client: Client,
+  name: string,
+  run?: string,
+): Promise<OperationStatusWithSource> {
   const description = await describeWorkflow(client, name, run);
   const { workflowId: id, runId, taskQueue: queue } = description;
   const open = description.status.name === 'RUNNING';
-  const isServed = await canBeQueried(client, description);
+  const isServed = await canOperationBeQueried(client, description);
   const [answer, progress, unpolled] = await Promise.all([
     isServed
       ? queryWorkflow<Explanation>(client, 'explain', id, runId, open ? QUERY_TIMEOUT_MS : REPLAY_TIMEOUT_MS)
@@ -41,7 +45,7 @@ export async function explainOperation(client: Client, name: string, run?: strin
     open && isServed ? queryProgress(client, id, runId) : undefined,
     open ? unpolledQueues(client, description) : [],
   ]);
-  const explanation = answer ?? explanationFromMemo(description);
+  const explanation = answer ?? operationStatusFromMemo(description);
   if (explanation === undefined) {
     throw new ClientError(
       EXIT.failed,
@@ -64,12 +68,12 @@ export async function explainEndedOperation(
   id: string,
   runId: string,
 ): Promise<Explanation | undefined> {
-  const reported = explanationFromMemo(await describeWorkflow(client, id, runId));
+  const reported = operationStatusFromMemo(await describeWorkflow(client, id, runId));
   return reported && asEnded(reported, (await waitForOperationEnd(client, id, runId)).failure);
 }
 
 /** Returns the status that an operation last wrote to its Temporal memo. */
-export const explanationFromMemo = ({
+export const operationStatusFromMemo = ({
   memo,
 }: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
   memo?.['explain'] as Explanation | undefined;
@@ -113,10 +117,10 @@ export async function pollOperation(
   const { historyLength: events, workflowId: id, runId } = description;
   const isUnchanged = last?.progress !== undefined && last.events === events;
   // If the last query was answered, the next one is sent without checking for a worker first.
-  const isServed = last?.progress !== undefined || (await canBeQueried(client, description));
+  const isServed = last?.progress !== undefined || (await canOperationBeQueried(client, description));
   const progress = isUnchanged || !isServed ? last?.progress : await queryProgress(client, id, runId);
   const isFresh = last !== undefined && Date.now() - last.polledAt < POLLER_CHECK_INTERVAL_MS;
-  const reported = explanationFromMemo(description);
+  const reported = operationStatusFromMemo(description);
   return {
     explanation: reported && (await withChildren(client, withActivities(reported, description), description)),
     progress,
@@ -140,7 +144,7 @@ export async function queryFinalProgress(
   runId?: string,
 ): Promise<OperationProgress | undefined> {
   const description = await client.workflow.getHandle(id, runId).describe();
-  return (await canBeQueried(client, description))
+  return (await canOperationBeQueried(client, description))
     ? queryWorkflow<OperationProgress>(client, 'progress', id, runId, REPLAY_TIMEOUT_MS)
     : undefined;
 }
@@ -196,7 +200,7 @@ function withActivities(reported: Explanation, { raw }: Description): Explanatio
   const pending = raw.pendingActivities ?? [];
   const progress = pending.flatMap(heartbeatProgress);
   const retries = pending.flatMap(retryOf);
-  const first = retries.find(isErrorRetry);
+  const first = retries.find(isRetryCausedByError);
   const isRetrying = reported.state === 'running' && first !== undefined;
   return {
     ...reported,

@@ -7,7 +7,7 @@ import { listOperations, type OperationFilter, type OperationSummary } from './o
 import {
   findOperationRecord,
   readOperationRecords,
-  summaryOfRecord,
+  operationSummaryFromRecord,
   type OperationRecord,
 } from './records.ts';
 
@@ -25,7 +25,7 @@ export async function listArchivedOperations(
       except,
     })) {
       if (found.length === filter.limit) break;
-      const one = summaryOfRecord(record);
+      const one = operationSummaryFromRecord(record);
       if (matches(one, filter)) found.push(one);
     }
     return found;
@@ -57,7 +57,7 @@ export async function exportOperations(
   const remaining = new Map(known.map(({ said: _explanation, ...one }) => [one.operation, one]));
   await withAws(context, async (aws) => {
     for await (const record of readOperationRecords(aws, context.store.bucket, { since: filter.since })) {
-      const one = remaining.get(record.operation) ?? summaryOfRecord(record);
+      const one = remaining.get(record.operation) ?? operationSummaryFromRecord(record);
       if (matches(one, filter)) take({ ...one, record });
       remaining.delete(record.operation);
     }
@@ -66,7 +66,7 @@ export async function exportOperations(
 }
 
 /** Reads an operation's record. Returns the error, instead of throwing it, if the zone store cannot be read. */
-export async function tryReadRecord(
+export async function tryReadOperationRecord(
   { context }: TemporalSession,
   name: string,
 ): Promise<OperationRecord | Error | undefined> {
@@ -78,7 +78,7 @@ export async function tryReadRecord(
 }
 
 /** Awaits `lookup`. If Temporal does not know the operation, returns its zone store record, or throws if it has none. */
-export async function withRecordFallback<T>(
+export async function withStoredOperationFallback<T>(
   session: TemporalSession,
   name: string,
   lookup: Promise<T>,
@@ -87,7 +87,7 @@ export async function withRecordFallback<T>(
     return await lookup;
   } catch (error) {
     if (!(error instanceof UnknownOperation)) throw error;
-    const record = await tryReadRecord(session, name);
+    const record = await tryReadOperationRecord(session, name);
     if (record === undefined) throw error;
     if (!(record instanceof Error)) return record;
     const message = `Cannot find operation "${name}" in Temporal, and cannot read its record from the zone store`;

@@ -6,7 +6,7 @@ import { operations } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/operations/states.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
-import { describeWorkflow, LAST_RUN_QUERY_TERM } from './describe.ts';
+import { describeWorkflow, EXCLUDE_CONTINUED_AS_NEW_FILTER } from './describe.ts';
 
 export interface OperationSummary {
   readonly id: string;
@@ -67,7 +67,7 @@ const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowTyp
 const OPEN = "ExecutionStatus = 'Running'";
 
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {
-  const terms = [IS_OPERATION, LAST_RUN_QUERY_TERM];
+  const terms = [IS_OPERATION, EXCLUDE_CONTINUED_AS_NEW_FILTER];
   const add = (what: string, value: string | undefined) => {
     if (value !== undefined) terms.push(visibilityEqualsCondition(what, value));
   };

@@ -17,13 +17,17 @@ export function toOperationFailure(error: WorkflowFailedError): OperationFailure
   return { type: cause.type ?? 'Failed', message, ...(details === undefined ? {} : { details }) };
 }
 
-export interface OperationEnd {
+export interface OperationResultOrFailure {
   readonly failure?: OperationFailure;
   readonly result?: unknown;
 }
 
 /** Waits for an operation to end, and returns its result or failure. */
-export async function waitForOperationEnd(client: Client, id: string, runId?: string): Promise<OperationEnd> {
+export async function waitForOperationEnd(
+  client: Client,
+  id: string,
+  runId?: string,
+): Promise<OperationResultOrFailure> {
   try {
     return { result: await client.workflow.getHandle(id, runId).result() };
   } catch (error) {

@@ -69,7 +69,7 @@ function summaryOf(described: ScheduleDescription): ScheduleSummary {
   };
 }
 
-export async function showSchedule(client: Client, id: string): Promise<ScheduleDetails> {
+export async function getScheduleDetails(client: Client, id: string): Promise<ScheduleDetails> {
   const found = await describeSchedule(client, id);
   const { info, action } = found;
   return {

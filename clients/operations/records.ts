@@ -6,7 +6,7 @@ import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { parseOperationName } from './describe.ts';
 import type { OperationSummary } from './operations.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
-import { warnUnreadable } from '../unreadable.ts';
+import { warnUnreadableDocument } from '../unreadable.ts';
 
 export const operationRecordSchema = z.looseObject({
   /** Workflow id and the last eight characters of its first run's id. */
@@ -37,7 +37,7 @@ const READ_CONCURRENCY = 16;
 
 type Store = Pick<AwsClients, 's3'>;
 
-export interface RecordsFilter {
+export interface OperationRecordFilter {
   /** Skip records last written before this time, without reading them. */
   readonly since?: Date | undefined;
   /** Names of operations to skip. */
@@ -50,7 +50,7 @@ export interface RecordsFilter {
 export async function* readOperationRecords(
   aws: Store,
   bucket: string,
-  { since, except, name }: RecordsFilter,
+  { since, except, name }: OperationRecordFilter,
 ): AsyncGenerator<OperationRecord> {
   const { workflowId, run } = parseOperationName(name ?? '');
   const prefix = name === undefined ? PREFIX : `${PREFIX}${workflowId}.${run === undefined ? '' : `${run}/`}`;
@@ -63,7 +63,7 @@ export async function* readOperationRecords(
       latest.set(operation, { key, at });
   }
   // A caller that asks for one operation must not get an older run in place of an unreadable record.
-  const onUnreadable = name === undefined ? warnUnreadable : undefined;
+  const onUnreadable = name === undefined ? warnUnreadableDocument : undefined;
   const newest = [...latest.values()].toSorted((a, b) => b.at - a.at);
   for (let at = 0; at < newest.length; at += READ_CONCURRENCY) {
     const batch = newest.slice(at, at + READ_CONCURRENCY);
@@ -92,7 +92,7 @@ const stateOf = ({ outcome }: OperationRecord): string =>
   outcome === 'rolled back' || outcome === 'kept' ? 'failed' : (outcome ?? 'unknown');
 
 /** Converts a record to a row of `op list`. */
-export function summaryOfRecord(record: OperationRecord): OperationSummary {
+export function operationSummaryFromRecord(record: OperationRecord): OperationSummary {
   const { workflowId: id, operation, type, input, startedAt, endedAt } = record;
   return {
     id,
@@ -108,7 +108,7 @@ export function summaryOfRecord(record: OperationRecord): OperationSummary {
 }
 
 /** Builds an operation's final status from its record. */
-export function explanationOfRecord(record: OperationRecord): Explanation {
+export function operationStatusFromRecord(record: OperationRecord): Explanation {
   const { operation, type, input, outcome = 'unknown', error, decisions } = record;
   const state = stateOf(record);
   return {

@@ -9,7 +9,7 @@ export interface UnavailableSource {
   readonly because: string;
 }
 
-export class PartialReader {
+export class BestEffortReader {
   readonly unseen: UnavailableSource[] = [];
 
   /** Runs a query. If the source does not respond, records that and returns `undefined`. */

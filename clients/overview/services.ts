@@ -1,4 +1,4 @@
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
@@ -24,7 +24,7 @@ export function summarizeServices(
   const running = nodes?.flatMap(({ instances }) => instances);
   return Object.entries(zoneState.recorded).map(([service, { generations, version, definition }]) => ({
     service,
-    instances: generations.map((one) => instancesText(service, one)).join(' and '),
+    instances: generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
     version,
     // Two generations run during a roll; the newer one has the desired count.
     count: generations.at(-1)?.count ?? 0,

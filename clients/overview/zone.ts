@@ -6,12 +6,12 @@ import type { ClusterState } from '../../domain/cluster.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneEndpoints, type ZoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
-import type { MachineRelease } from '../../domain/zone/state/releases.ts';
+import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { COMPONENT_VERSIONS } from '../../domain/zone/spec/versions.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';
-import { listZoneBackups, readZoneRetention } from '../etcd/backups.ts';
+import { listZoneBackups, readZoneBackupRetention } from '../etcd/backups.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
@@ -21,15 +21,15 @@ import { queryClusterState } from '../zones/inspect.ts';
 import {
   listZoneMachines,
   describeMachineStates,
-  withUnknownState,
+  withUnknownMachineState,
   withKubernetesNodeStatus,
   type MachineView,
 } from '../zones/machines.ts';
-import { machineReleases } from '../zones/releases.ts';
+import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { summarizeServices, type ZoneService } from './services.ts';
 import { readZoneWatchStatus } from '../zones/watch.ts';
-import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
-import { PartialReader, type UnavailableSource } from './partial-reader.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import { BestEffortReader, type UnavailableSource } from './partial-reader.ts';
 
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;
 
@@ -46,7 +46,7 @@ export interface MachinesOverview {
 export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
   readonly versions: { readonly kubernetes: string; readonly etcd?: string };
   /** The zonewright release and capabilities of each machine; absent if AWS does not respond. */
-  readonly releases?: readonly MachineRelease[];
+  readonly releases?: readonly MachineZonewrightVersion[];
   /** When the zone's certificates expire; absent unless the zone is active. */
   readonly certificates?: ZoneCertificates;
   readonly addresses: ZoneEndpoints;
@@ -61,7 +61,7 @@ export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
    * Status of the ZoneWatch workflow, which replaces failed machines. It is null if the zone is not watched, and absent
    * if Temporal does not respond.
    */
-  readonly watched?: WatchStatus | null;
+  readonly watched?: ZoneWatchStatus | null;
   /** The zone's open operations, each with its pending question. */
   readonly operations: readonly OpenOperation[];
 }
@@ -73,7 +73,7 @@ export async function readZoneOverview(
   context: ZonewrightContext,
   manifest: ZoneManifest,
 ): Promise<ZoneOverview> {
-  const reader = new PartialReader();
+  const reader = new BestEffortReader();
   const { zone, state, spec } = manifest;
   const [{ machines, cluster }, zoneState, stored, names, watched, operations = [], certificates] =
     await Promise.all([
@@ -82,7 +82,7 @@ export async function readZoneOverview(
         withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest)),
       ),
       reader.query('backups', () =>
-        Promise.all([listZoneBackups(context, zone), readZoneRetention(context, zone)]),
+        Promise.all([listZoneBackups(context, zone), readZoneBackupRetention(context, zone)]),
       ),
       reader.query('names', async () => ({
         promoted:
@@ -102,7 +102,7 @@ export async function readZoneOverview(
   );
   const releases = reader.unseen.some(({ what }) => what === 'EC2')
     ? undefined
-    : await readMachineReleases(context, manifest, reader);
+    : await tryListMachineSoftwareVersions(context, manifest, reader);
   const services = zoneState === undefined ? [] : summarizeServices(zoneState, cluster?.nodes);
   const [backups, retention] = stored ?? [];
   return {
@@ -125,18 +125,18 @@ export async function readZoneOverview(
   };
 }
 
-export const readMachineReleases = (
+export const tryListMachineSoftwareVersions = (
   context: ZonewrightContext,
   manifest: ZoneManifest,
-  reader: PartialReader,
-): Promise<MachineRelease[] | undefined> =>
-  reader.query('releases', () => withAws(context, (aws) => machineReleases(aws, manifest)));
+  reader: BestEffortReader,
+): Promise<MachineZonewrightVersion[] | undefined> =>
+  reader.query('releases', () => withAws(context, (aws) => findMachineReleaseVersions(aws, manifest)));
 
 /** Reads the machines' state from EC2, and their nodes' status from Kubernetes. */
 export async function readMachines(
   context: ZonewrightContext,
   manifest: ZoneManifest,
-  reader: PartialReader,
+  reader: BestEffortReader,
 ): Promise<{ readonly machines: readonly MachineView[]; readonly cluster: ClusterState | undefined }> {
   const listed = listZoneMachines(manifest);
   const [states, cluster] = await Promise.all([
@@ -149,7 +149,10 @@ export async function readMachines(
       : undefined,
   ]);
   if (cluster?.nodesUnseen !== undefined) reader.markUnavailable('Kubernetes', cluster.nodesUnseen);
-  return { machines: withKubernetesNodeStatus(states ?? withUnknownState(listed), cluster?.nodes), cluster };
+  return {
+    machines: withKubernetesNodeStatus(states ?? withUnknownMachineState(listed), cluster?.nodes),
+    cluster,
+  };
 }
 
 const toOpenOperation = ({ said: status, ...operation }: OperationSummary): OpenOperation => ({

@@ -21,7 +21,7 @@ export interface Card {
   readonly chips: readonly CardBadge[];
 }
 
-export interface PlacedCard {
+export interface PositionedCard {
   readonly card: Card;
   readonly x: number;
   readonly y: number;
@@ -59,7 +59,7 @@ function flow(chips: readonly CardBadge[], available: number): PlacedChip[] {
 }
 
 /** Stacks cards vertically. */
-export function stackCards(cards: readonly Card[], x: number, top: number, width: number): PlacedCard[] {
+export function stackCards(cards: readonly Card[], x: number, top: number, width: number): PositionedCard[] {
   let y = top;
   return cards.map((card) => {
     const last = flow(card.chips, width - 2 * PADDING).at(-1);
@@ -70,7 +70,7 @@ export function stackCards(cards: readonly Card[], x: number, top: number, width
   });
 }
 
-export function drawCard({ card, x, y, width, height }: PlacedCard): string {
+export function drawCard({ card, x, y, width, height }: PositionedCard): string {
   const { title, about, is, chips } = card;
   const available = width - 2 * PADDING;
   const state = is === undefined ? '' : truncateToWidth(is.words, 11, available / 2);

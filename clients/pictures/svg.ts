@@ -1,6 +1,6 @@
 /** SVG primitives. Each drawing has its own background, so it is readable on both dark and light pages. */
 import { printableLines } from '../../domain/text/printable.ts';
-import { cellText, displayWidth, cutToColumns } from '../terminal/columns.ts';
+import { toSingleLineCell, displayWidth, cutToColumns } from '../terminal/columns.ts';
 
 export const TEXT_COLOR = '#1f2933';
 export const MUTED_COLOR = '#52606d';
@@ -47,8 +47,8 @@ export const svgArrow = (path: string, more = ''): string =>
 
 /** Estimates an upper bound of a text's width in pixels, assuming DejaVu Sans, the widest likely fallback font. */
 export const textWidth = (words: string, size: number): number =>
-  Math.ceil(displayWidth(cellText(words)) * size * 0.64);
+  Math.ceil(displayWidth(toSingleLineCell(words)) * size * 0.64);
 
 /** Truncates text to fit the given width. */
 export const truncateToWidth = (words: string, size: number, maxWidth: number): string =>
-  cutToColumns(cellText(words), Math.max(1, Math.floor(maxWidth / (size * 0.64))));
+  cutToColumns(toSingleLineCell(words), Math.max(1, Math.floor(maxWidth / (size * 0.64))));

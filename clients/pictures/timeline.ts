@@ -8,7 +8,7 @@ import {
 } from '../../domain/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { formatUserIdentity } from '../../domain/text/actors.ts';
-import { isErrorRetry } from '../operations/retries.ts';
+import { isRetryCausedByError } from '../operations/retries.ts';
 import type { Documents } from '../terminal/documents.ts';
 import {
   escapeXml,
@@ -193,7 +193,7 @@ function openRows({ waits, retries = [], question, paused }: Explanation, now: n
   return [
     ...waits.map(({ what, since: at }) => since('waits', `waiting for ${what}`, at)),
     ...retries
-      .filter(isErrorRetry)
+      .filter(isRetryCausedByError)
       .flatMap(({ activity, attempt, error, since: at }) =>
         at === undefined ? [] : since('failed', `${activity}, attempt ${attempt}`, at, error),
       ),

@@ -1,18 +1,25 @@
 /** Draws a zone: availability zones, subnets, machines with their services, and inbound and outbound traffic. */
 import {
   AZ_LETTERS,
-  slotAddress,
+  addressOfMachineSlot,
   type SubnetName,
   type SubnetPlan,
   type ZoneAddresses,
 } from '../../domain/zone/layout/addresses.ts';
-import { addressesOf } from '../../domain/zone/layout/layout.ts';
+import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { natGatewayFor, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
+import { chooseNatGatewayAzLetter, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../zones/machines.ts';
-import { drawCard, stackCards, STATUS_COLORS, type Card, type CardBadge, type PlacedCard } from './cards.ts';
+import {
+  drawCard,
+  stackCards,
+  STATUS_COLORS,
+  type Card,
+  type CardBadge,
+  type PositionedCard,
+} from './cards.ts';
 import { svgArrow, truncateToWidth, TEXT_COLOR, MUTED_COLOR, svgDocument, svgText } from './svg.ts';
 
 const MARGIN = 20;
@@ -30,7 +37,7 @@ interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
   readonly x: number;
   readonly y: number;
   readonly height: number;
-  readonly cards: readonly PlacedCard[];
+  readonly cards: readonly PositionedCard[];
 }
 
 interface ZoneDrawing extends Pick<ZoneManifest, 'domain' | 'spec'> {
@@ -53,7 +60,7 @@ export function drawZone(
   return drawZoneLayout({
     domain,
     spec,
-    cards: cardsIn(addressesOf(spec), overview),
+    cards: cardsIn(zoneAddressesFromSpec(spec), overview),
     is: { words, tone },
     nats: AZ_LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined),
     reached: `${addresses.name}: ${addresses.publicIps.join(', ')}`,
@@ -62,7 +69,7 @@ export function drawZone(
 
 export function drawZoneLayout(drawing: ZoneDrawing): string {
   const { domain, spec, cards } = drawing;
-  const addresses = addressesOf(spec);
+  const addresses = zoneAddressesFromSpec(spec);
   const tier = (name: string): SubnetPlan[] => addresses.subnets.filter((one) => one.name.startsWith(name));
   const publicRow = placeRow(tier('public'), cards, PUBLIC);
   const privateRow = placeRow(tier('private'), cards, bottomOf(publicRow) + BETWEEN);
@@ -133,11 +140,11 @@ function trafficOf(
   return {
     borders: cards.filter(({ card }) => card.title.startsWith('border-')),
     ports: `TCP ${spec.border.publicPorts.join(', ')}`,
-    gateways: Object.fromEntries(gateways) as Partial<Record<AzLetter, PlacedCard>>,
+    gateways: Object.fromEntries(gateways) as Partial<Record<AzLetter, PositionedCard>>,
     leaving: privateRow.map(({ x, y }, at) => ({
       x: x + 70,
       y,
-      by: natGatewayFor(AZ_LETTERS[at] ?? 'a', nats),
+      by: chooseNatGatewayAzLetter(AZ_LETTERS[at] ?? 'a', nats),
     })),
   };
 }
@@ -149,7 +156,7 @@ function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetNa
   for (const machine of overview.machines) {
     const named = parseMachineName(machine.machine);
     if (named === undefined) continue;
-    const { subnet, privateIp } = slotAddress(addresses, named.role, named.slot);
+    const { subnet, privateIp } = addressOfMachineSlot(addresses, named.role, named.slot);
     const about = [machine.address ?? privateIp, machine.instanceId, machine.instanceType]
       .filter(Boolean)
       .join('  ');
@@ -189,10 +196,10 @@ const routesIn = ({ services, addresses }: ZoneOverview): CardBadge[] =>
 
 /** Traffic between the internet and a zone: inbound through its borders, outbound through its NAT gateways. */
 export interface TrafficPaths {
-  readonly borders: readonly PlacedCard[];
+  readonly borders: readonly PositionedCard[];
   /** Label of the inbound ports, e.g. `TCP 80, 443`. */
   readonly ports: string;
-  readonly gateways: Readonly<Partial<Record<AzLetter, PlacedCard>>>;
+  readonly gateways: Readonly<Partial<Record<AzLetter, PositionedCard>>>;
   /** Each private subnet's position and NAT gateway. */
   readonly leaving: readonly { readonly x: number; readonly y: number; readonly by: AzLetter }[];
 }

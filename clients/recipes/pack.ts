@@ -7,7 +7,11 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { pack, type Pack } from 'tar-stream';
 import { AGENTS } from '../../domain/agents.ts';
-import { compareEntriesByPath, canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
+import {
+  compareEntriesByPath,
+  canonicalArchiveListing,
+  type ArchiveEntry,
+} from '../../domain/image/archive.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { unitName } from '../../domain/machines/agent.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
@@ -64,7 +68,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   );
   await mustHaveZoneUnits(join(folder, 'recipe.yaml'), recipe, sources);
   const entries = await listEntries(recipe, sources, hashes);
-  const digest = createHash('sha256').update(canonicalListing(entries)).digest('hex');
+  const digest = createHash('sha256').update(canonicalArchiveListing(entries)).digest('hex');
   const archivePath = join(cache, 'recipes', `${digest}.tar.gz`);
   const packed = (await readPacked(archivePath, hashes)) ?? (await packTo(archivePath, entries));
   await hashes.save();
@@ -83,7 +87,7 @@ async function listEntries(
   recipe: Recipe,
   sources: readonly ArchiveSource[],
   hashes: FileHashes,
-): Promise<readonly EntryToWrite[]> {
+): Promise<readonly ArchiveEntryWithContent[]> {
   const text = `${JSON.stringify(recipe, undefined, 2)}\n`;
   const entries = [textEntry('recipe.json', 0o644, text)];
   for (const { path, file, mode } of sources) {
@@ -97,7 +101,7 @@ async function listEntries(
   return entries.sort(compareEntriesByPath);
 }
 
-function textEntry(path: string, mode: number, text: string): EntryToWrite {
+function textEntry(path: string, mode: number, text: string): ArchiveEntryWithContent {
   const sha256 = createHash('sha256').update(text).digest('hex');
   return { path, mode, bytes: Buffer.byteLength(text), sha256, content: { text } };
 }
@@ -119,7 +123,7 @@ async function readPacked(archivePath: string, hashes: FileHashes): Promise<Pack
   }
 }
 
-async function packTo(archivePath: string, entries: readonly EntryToWrite[]): Promise<Packed> {
+async function packTo(archivePath: string, entries: readonly ArchiveEntryWithContent[]): Promise<Packed> {
   await mkdir(join(archivePath, '..'), { recursive: true });
   const partial = `${archivePath}.${randomUUID()}.partial`;
   try {
@@ -134,7 +138,7 @@ async function packTo(archivePath: string, entries: readonly EntryToWrite[]): Pr
   }
 }
 
-export interface EntryToWrite extends ArchiveEntry {
+export interface ArchiveEntryWithContent extends ArchiveEntry {
   readonly content: { readonly file: string } | { readonly text: string };
 }
 
@@ -145,7 +149,7 @@ export interface EntryToWrite extends ArchiveEntry {
  * @throws {ZonewrightError} if a file has changed since it was listed
  */
 export async function writeArchive(
-  entries: readonly EntryToWrite[],
+  entries: readonly ArchiveEntryWithContent[],
   to: string,
 ): Promise<{ sha256: string; bytes: number }> {
   const tar = pack();
@@ -171,7 +175,10 @@ export async function writeArchive(
   return { sha256: hash.digest('hex'), bytes };
 }
 
-async function writeEntry(tar: Pack, { path, mode, bytes, sha256, content }: EntryToWrite): Promise<void> {
+async function writeEntry(
+  tar: Pack,
+  { path, mode, bytes, sha256, content }: ArchiveEntryWithContent,
+): Promise<void> {
   const isFolder = path.endsWith('/');
   const header = {
     name: path,

@@ -10,7 +10,7 @@ import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.
 import type { Recipe, RecipeFile, RecipeSources } from '../../domain/recipe.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
-import { archiveIssues, assertUnixScripts, type ArchiveSource } from './validate.ts';
+import { findRecipeArchiveIssues, assertUnixScripts, type ArchiveSource } from './validate.ts';
 
 /** The properties of a machine image that determine which build of a tool it needs. */
 export interface ImageArchAndKubernetesVersion {
@@ -80,7 +80,7 @@ export async function collectRecipeFiles(
     // A recipe that extends the built-in one can also replace a single file inside a built-in folder.
     const paths = new Set(own.map(({ path }) => path));
     sources = [...sources.filter(({ path }) => !paths.has(path)), ...own];
-    const issues = await archiveIssues(sources);
+    const issues = await findRecipeArchiveIssues(sources);
     if (issues.length > 0) throw new InvalidInput(join(layer.folder, 'recipe.yaml'), issues);
   }
   return sources;

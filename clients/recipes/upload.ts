@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { HeadObjectCommand, PutObjectCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
-import { recipeKey } from '../../domain/image/archive.ts';
+import { recipeArchiveKey } from '../../domain/image/archive.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { FORMAT_METADATA, refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 import type { PackedRecipe } from './pack.ts';
@@ -24,7 +24,7 @@ export async function uploadRecipe(
   packed: Pick<PackedRecipe, 'digest' | 'archivePath' | 'archiveSha256' | 'bytes'>,
 ): Promise<UploadedRecipe> {
   const { digest, archiveSha256, bytes } = packed;
-  const key = recipeKey(digest);
+  const key = recipeArchiveKey(digest);
   const stored = (await readStoredArchiveChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed));
   if (stored !== archiveSha256) {
     throw new ZonewrightError(

@@ -1,7 +1,7 @@
 /** Finds recipe files that the builder could not install or run, before anything is uploaded. */
 import { open } from 'node:fs/promises';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { survivesBake } from '../../domain/image/cleanup-paths.ts';
+import { pathSurvivesImageCleanup } from '../../domain/image/cleanup-paths.ts';
 
 /** A file or an empty folder that goes into an archive. */
 export interface ArchiveSource {
@@ -12,7 +12,7 @@ export interface ArchiveSource {
   readonly mode: number;
 }
 
-export async function archiveIssues(sources: readonly ArchiveSource[]): Promise<InputIssue[]> {
+export async function findRecipeArchiveIssues(sources: readonly ArchiveSource[]): Promise<InputIssue[]> {
   const scripts = sources.filter(({ path }) => path === 'install.sh' || path.startsWith('install.d/'));
   return [
     ...conflictIssues(sources),
@@ -52,7 +52,8 @@ const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIn
 const volatilePathIssues = (sources: readonly ArchiveSource[]): InputIssue[] =>
   sources
     .filter(
-      ({ path }) => path.startsWith('root/') && !survivesBake(path.slice('root'.length).replace(/\/$/, '')),
+      ({ path }) =>
+        path.startsWith('root/') && !pathSurvivesImageCleanup(path.slice('root'.length).replace(/\/$/, '')),
     )
     .map(({ path }) => ({
       path: 'files',

@@ -1,13 +1,13 @@
 import {
-  applyPlanText,
+  formatServicesApplyPlan,
   changedServices,
-  applyPlanHasChanges,
-  applyOutlineOf,
+  hasChangesToApply,
+  summarizeApplyPlan,
   planApply,
 } from '../../domain/services/plan/apply.ts';
 import { withAws } from '../../connections/aws.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
-import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { requireService, readZoneState } from '../services/zone-state.ts';
 import { uploadServicesSpec } from '../services/send-services.ts';
@@ -19,7 +19,7 @@ import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
 import { withDeprecatedApplyFields } from '../terminal/deprecated-fields.ts';
 
-export interface ApplyOptions extends RollFlags {
+export interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
   readonly zone?: string;
   /** Also stop services that are not in the file. */
@@ -36,7 +36,7 @@ export interface ApplyOptions extends RollFlags {
 export async function prepareApplyServices(
   sources: RequestDependencies,
   file: string,
-  flags: ApplyOptions,
+  flags: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const services = await readServices(file);
   const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
@@ -71,7 +71,7 @@ function requestApply(
   { context }: RequestDependencies,
   zoneState: ZoneState,
   services: ServicesSpec,
-  { prune = false, only, ...flags }: ApplyOptions,
+  { prune = false, only, ...flags }: ApplyServicesOptions,
   naming: { readonly id: string; readonly question: string },
 ): OperationRequest<'ApplyServices'> {
   const options = parseRollFlags(flags);
@@ -80,7 +80,7 @@ function requestApply(
   const plan = planApply({ ground: zoneState, services, running: zoneState.recorded, options, prune, only });
   const gone = plan.gone.map(({ service }) => service);
   const left = prune ? [] : gone;
-  const changes = changedServices(applyOutlineOf(plan), prune);
+  const changes = changedServices(summarizeApplyPlan(plan), prune);
   const noChangeResult = {
     zone,
     unchanged: plan.unchanged,
@@ -93,15 +93,15 @@ function requestApply(
   return operationRequest({
     type: 'ApplyServices',
     ...naming,
-    plan: applyPlanText(plan, zoneState),
+    plan: formatServicesApplyPlan(plan, zoneState),
     document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
     hash: plan.hash,
-    already: applyPlanHasChanges(plan) ? undefined : noChangeResult,
+    already: hasChangesToApply(plan) ? undefined : noChangeResult,
     input: {
       environment,
       zone,
       bucket,
-      services: servicesText(services).digest,
+      services: serializeServicesSpec(services).digest,
       prune,
       only,
       options,

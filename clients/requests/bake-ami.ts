@@ -7,13 +7,13 @@ import {
   prepareBakeRequest,
   uploadBakeRecipe,
   type BakeRequest,
-  type BuilderOptions,
+  type BuilderInstanceOptions,
 } from '../images/request-bake.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { withDeprecatedBakeFields } from '../terminal/deprecated-fields.ts';
 
-export interface BakeOptions extends BuilderOptions {
+export interface BakeOptions extends BuilderInstanceOptions {
   /** Id or name of the source AMI, for recipes that specify none. Default: the context's `sourceImage`. */
   readonly source?: string;
   /** Overrides the recipe's Kubernetes version. */

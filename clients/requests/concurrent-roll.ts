@@ -1,7 +1,7 @@
 /** Starts a roll of a service that is already being rolled: it queues behind the running roll, and may abort it. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
+import { firstRunIdOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { controlOperation } from '../operations/controls.ts';
 import type { OperationRequest } from './request.ts';
 
@@ -35,7 +35,7 @@ export async function findRunningRoll(client: Client, id: string): Promise<Runni
 async function runningOperationId(client: Client, id: string): Promise<string | undefined> {
   try {
     const found = await client.workflow.getHandle(id).describe();
-    return found.status.name === 'RUNNING' ? operationIdOf(id, firstRunOf(found)) : undefined;
+    return found.status.name === 'RUNNING' ? operationIdOf(id, firstRunIdOf(found)) : undefined;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;
@@ -48,7 +48,11 @@ type Roll = OperationRequest<'RollingServiceUpdate'>;
  * Wraps a roll request so that starting it also aborts the running roll. The abort comes second, so that a crash in
  * between does not lose the new roll.
  */
-export const supersedeRoll = (request: Roll, first: RunningRoll, report: (line: string) => void): Roll => ({
+export const withAbortOfRunningRoll = (
+  request: Roll,
+  first: RunningRoll,
+  report: (line: string) => void,
+): Roll => ({
   ...request,
   start: async (client, starter, requestId) => {
     if ('approvedPlan' in starter)

@@ -13,7 +13,7 @@ import { formatQuotaUsage } from '../quotas.ts';
 import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
 import { firstFreeZoneIndex, assertZoneBelongsToAccount } from '../zones/zone-index.ts';
 import { uploadInitialResources } from '../zones/initial-resources.ts';
-import { listManifests, readManifest } from '../zones/manifests.ts';
+import { listZoneManifests, readZoneManifest } from '../zones/manifests.ts';
 import { assertNoCidrOverlap } from '../zones/placement.ts';
 import {
   planPreparedZone,
@@ -55,8 +55,8 @@ export async function prepareCreateZoneFromSpec(
   assertSpecMatchesContext(read.spec, context, file);
   assertZoneBelongsToAccount(read.spec, context, file);
   return withAws(context, async (aws) => {
-    mustBeNew(await readManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
-    assertNoCidrOverlap(file, read.spec, await listManifests(aws, context.store.bucket));
+    mustBeNew(await readZoneManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
+    assertNoCidrOverlap(file, read.spec, await listZoneManifests(aws, context.store.bucket));
     const prepared = {
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
       prices,

@@ -1,12 +1,12 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
-import { destroyHash, planDestroy } from '../../domain/zone/operations/destroy.ts';
+import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
+import { hashOfDestroyPlan, planDestroy } from '../../domain/zone/operations/destroy.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
-  liveRecordsText,
-  uncheckedRecordsText,
+  whyDnsRecordsBlockDestroy,
+  uncheckedDnsRecordsWarning,
   type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
 import { formatTable } from '../terminal/output.ts';
@@ -14,7 +14,7 @@ import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/envi
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
+import { tryListClusterResources, describeZoneDestructionImpact } from './destruction-impact.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 
 /**
@@ -31,21 +31,21 @@ export async function prepareDestroyZone(
   const { zone, domain, environment, state } = manifest;
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is already destroyed`);
-  const uncheckedNote = uncheckedRecordsText(zone, await assertNoDnsPointsAtZone(context, manifest));
+  const uncheckedNote = uncheckedDnsRecordsWarning(zone, await assertNoDnsPointsAtZone(context, manifest));
   const [services, inCluster] = await Promise.all([
     servicesIn(context, manifest),
     tryListClusterResources(sources, zone),
   ]);
   const layers = zoneDeletionBatches(manifest);
   const parts = layers.flat();
-  const hash = destroyHash(manifest);
+  const hash = hashOfDestroyPlan(manifest);
   return operationRequest({
     type: 'DestroyZone',
     id: `destroy-${zone}`,
     question: `Destroy zone ${domain} and its ${parts.length} resources?`,
     plan: [
       formatDeletionTable(layers),
-      ...destructionImpactLines(manifest, services, inCluster),
+      ...describeZoneDestructionImpact(manifest, services, inCluster),
       ...(uncheckedNote === undefined ? [] : [uncheckedNote]),
     ].join('\n'),
     document: { zone, hash, layers, services, inCluster: inCluster ?? null },
@@ -96,10 +96,10 @@ async function assertNoDnsPointsAtZone(
   );
   const refuse = (why: string, expectation: string) =>
     new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": ${why}`, { expectation });
-  const why = trafficBlockingDestroyReason(zone, record);
+  const why = whyTrafficBlocksZoneDestroy(zone, record);
   if (why !== undefined)
     throw refuse(why, `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`);
-  const records = liveRecordsText(dnsRecords);
+  const records = whyDnsRecordsBlockDestroy(dnsRecords);
   if (records !== undefined) throw refuse(records, 'these DNS records to be changed or deleted first');
   return dnsRecords;
 }

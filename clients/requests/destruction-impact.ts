@@ -13,7 +13,7 @@ export const tryListClusterResources = (
     .then((client) => queryClusterResources(client, zone))
     .catch(() => undefined);
 
-export const destructionImpactLines = (
+export const describeZoneDestructionImpact = (
   { domain, spec, made }: ZoneManifest,
   services: readonly string[],
   inCluster: ClusterResources | undefined,

@@ -1,7 +1,7 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { planRetention, retentionRulesText, type Retention } from '../../domain/etcd/retention.ts';
 import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
-import { listZoneBackups, updateZoneRetention, readZoneRetention } from '../etcd/backups.ts';
+import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
 import { formatDuration, formatMegabytes, formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
@@ -27,11 +27,11 @@ export async function prepareEtcdBackup(
   const { zone, environment, domain } = await findActiveZone(name, context);
   const [backups, now] = await Promise.all([
     listZoneBackups(context, zone),
-    readZoneRetention(context, zone),
+    readZoneBackupRetention(context, zone),
   ]);
   const hasNewRules = Object.keys(rules).length > 0;
   const next = hasNewRules ? withRetentionRules(now, rules) : now;
-  const { keep, remove } = retentionAfterNextBackup(backups, next);
+  const { keep, remove } = previewRetentionAfterNextBackup(backups, next);
   const frequency = everyMs === undefined ? 'once' : `every ${formatDuration(everyMs)}`;
   const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
   const rows = [
@@ -51,7 +51,7 @@ export async function prepareEtcdBackup(
     ...(hasNewRules
       ? {
           provide: async () =>
-            void (await updateZoneRetention(context, zone, (all) => withRetentionRules(all, rules))),
+            void (await updateZoneBackupRetention(context, zone, (all) => withRetentionRules(all, rules))),
         }
       : {}),
     done: backedUpText,
@@ -66,7 +66,7 @@ const deletionWarning = (zone: string, remove: readonly string[]): string =>
   ].join('\n');
 
 /** Computes which backups retention would keep and delete if a new backup were proven now. */
-export function retentionAfterNextBackup(backups: readonly Backup[], record: RetentionRecord) {
+export function previewRetentionAfterNextBackup(backups: readonly Backup[], record: RetentionRecord) {
   // The new backup must sort last, even if the local clock is behind.
   const at = Math.max(Date.now(), ...backups.map(({ startedAt }) => Date.parse(startedAt) + 1));
   const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date(at).toISOString() };

@@ -10,7 +10,7 @@ import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { formatDuration } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { assertBordersSupport, assertZoneImageUsable } from '../zones/releases.ts';
+import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { deprecatedRestoreFields } from '../terminal/deprecated-fields.ts';
@@ -22,7 +22,7 @@ export async function prepareEtcdRestore(
   wanted: string,
 ): Promise<OperationRequest<'EtcdRestore'>> {
   const manifest = await findActiveZone(name, context);
-  await assertBordersSupport(context, manifest, { type: 'EtcdRestore' });
+  await assertBordersSupportOperation(context, manifest, { type: 'EtcdRestore' });
   const { zone, environment } = manifest;
   // "latest" selects only a backup that passed every check of its test restore. Users can name a backup for which
   // some checks were skipped ("partly proven"), and the plan then warns about it.

@@ -7,14 +7,14 @@ import type { Readable } from 'node:stream';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
-import { displayText } from '../../domain/display-text.ts';
-import { recipeKey } from '../../domain/image/archive.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
+import { recipeArchiveKey } from '../../domain/image/archive.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { authoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
+import { certificateAuthoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { EXTERNAL_HOST_ID_FORMAT, externalHostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/operations/join.ts';
@@ -30,8 +30,8 @@ import { readStoredArchiveChecksum } from '../recipes/upload.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertVersionSkew } from '../zones/skew.ts';
-import { assertBordersSupport, assertZoneImageUsable } from '../zones/releases.ts';
-import { joinResultText } from './node-join.ts';
+import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
+import { formatNodeJoinResult } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -62,7 +62,7 @@ export async function prepareJoinScript(
     'the options',
   );
   const manifest = await findActiveZone(zone, context);
-  await assertBordersSupport(context, manifest, { type: 'NodeJoin' });
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeJoin' });
   const request = { role: 'worker', machine, host } as const;
   const plan = planJoin(manifest, request, nodeUserData);
   const { name, podCidr } = plan.machine;
@@ -80,7 +80,7 @@ export async function prepareJoinScript(
       `other changes to ${plan.zone} wait for this join, until ${formatTime(expiresAt)} at the latest`,
       formatTable(
         ['step', 'kind', 'does'],
-        plan.steps.map(({ step, kind, summary }) => [step, kind, displayText(summary)]),
+        plan.steps.map(({ step, kind, summary }) => [step, kind, rewordForDisplay(summary)]),
       ),
     ].join('\n'),
     document: plan,
@@ -97,7 +97,7 @@ export async function prepareJoinScript(
       await withAws(context, (aws) => writeFolder(aws, folder, steps, { ...recipe, token, expiresAt }));
       progress(`copy "${folder}" to the host, and run "./join" in it as root`);
     },
-    done: joinResultText,
+    done: formatNodeJoinResult,
   });
 }
 
@@ -113,7 +113,7 @@ function validateScriptOptions(folder: string, expires: number): void {
 /** Finds the recipe that the zone's image was baked from, for the host to install. @throws {ClientError} if missing */
 async function recipeOf(aws: AwsClients, bucket: string, { zone, imageId }: ZoneManifest) {
   const { recipeDigest, architecture } = await findImage(aws, imageId);
-  const key = recipeKey(recipeDigest);
+  const key = recipeArchiveKey(recipeDigest);
   const archiveSha256 = await readStoredArchiveChecksum(aws.s3, bucket, key);
   if (archiveSha256 !== undefined) return { key, architecture, archiveSha256 };
   const message = `Cannot write a join script for "${zone}": zone store "${bucket}" lacks the recipe of its image "${imageId}"`;
@@ -133,7 +133,7 @@ async function writeFolder(
   const authority = await readObjectText(
     aws,
     bucket,
-    `${authoritiesFolder(layout)}/kubernetes/certificate.pem`,
+    `${certificateAuthoritiesFolder(layout)}/kubernetes/certificate.pem`,
   );
   if (hosts === undefined || authority === undefined)
     throw new ZonewrightError(

@@ -1,5 +1,5 @@
 import { withAws } from '../../connections/aws.ts';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
@@ -12,7 +12,7 @@ import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
-import { assertBordersSupport } from '../zones/releases.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -30,7 +30,7 @@ export async function prepareLabelNode(
 ): Promise<OperationRequest<'LabelNode'>> {
   const labels = parse(labelChangesSchema, labelsOf(given), 'the labels');
   const manifest = await findActiveZone(zone, context);
-  await assertBordersSupport(context, manifest, { type: 'LabelNode' });
+  await assertBordersSupportOperation(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
   const zoneState = await withAws(context, (aws) => readZoneStateForManifest(aws, bucket, manifest));
@@ -71,6 +71,6 @@ function planText({ machine, domain, labels, before, services, hash }: LabelPlan
   return [
     `label ${machine} of ${domain}, plan ${hash.slice(0, 12)}`,
     formatTable(['label', 'current', 'new'], rows),
-    ...Object.entries(services).map(([service, what]) => `${service} ${displayText(what)}`),
+    ...Object.entries(services).map(([service, what]) => `${service} ${rewordForDisplay(what)}`),
   ].join('\n');
 }

@@ -20,7 +20,7 @@ import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { listOperations } from '../operations/operations.ts';
-import { listSchedules, showSchedule } from '../operations/read-schedules.ts';
+import { listSchedules, getScheduleDetails } from '../operations/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { assertTemporalTlsTrusted } from '../temporal-identity.ts';
 import { formatTable } from '../terminal/output.ts';
@@ -29,10 +29,10 @@ import { listZoneMachines, describeMachineStates } from '../zones/machines.ts';
 import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { describeImageTags } from '../zones/releases.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
-import { assertMachinesAvailable } from './node-join.ts';
+import { assertImageAndInstanceTypesAvailable } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { inSlotReplacementText } from './update-plan.ts';
+import { sameAddressReplacementText } from './update-plan.ts';
 
 export interface MigrateOptions {
   readonly image?: string;
@@ -77,7 +77,8 @@ export async function prepareMigrateZone(
     const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
     const { borders } = planMigration(manifest, { ...wanted, imageId }, nodeUserData);
     const joins = borders.map(({ join }) => join);
-    if (joins.length > 0) await assertMachinesAvailable(aws, { ...manifest, imageId }, joins, image);
+    if (joins.length > 0)
+      await assertImageAndInstanceTypesAvailable(aws, { ...manifest, imageId }, joins, image);
     const initial = request(imageId);
     if (image?.bake === undefined || image.imageId !== undefined) return initial;
     const bake = buildBakeOperationRequest(sources, image.bake);
@@ -193,7 +194,7 @@ function changeLines(
     );
   for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
   for (const { remove, inSlot } of borders)
-    lines.push(`replace ${remove.machine} (cannot be undone), ${inSlotReplacementText(remove, inSlot)}`);
+    lines.push(`replace ${remove.machine} (cannot be undone), ${sameAddressReplacementText(remove, inSlot)}`);
   if (bootstrap)
     lines.push('install cluster DNS (used by pods on new worker nodes) and the RBAC roles for users');
   if (wanted.directorsDown && borders.length > 0)
@@ -268,7 +269,7 @@ async function oldSchedules(
 ): Promise<string[]> {
   const found: string[] = [];
   for (const { id } of (await listSchedules(client)).filter((schedule) => schedule.zone === zone)) {
-    const { input } = await showSchedule(client, id);
+    const { input } = await getScheduleDetails(client, id);
     const hasRetention = input instanceof Object && 'retention' in input;
     if (hasRetention || (await readObjectText(aws, bucket, scheduleKey(id))) === undefined) found.push(id);
   }

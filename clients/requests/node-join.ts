@@ -1,5 +1,5 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import {
@@ -10,13 +10,13 @@ import {
 } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
+import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
 import { chooseAvailabilityZones } from '../offers.ts';
 import { readPrices } from '../prices.ts';
 import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../quotas.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { assertBordersSupport } from '../zones/releases.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -42,10 +42,10 @@ export async function prepareNodeJoins(
   const request = joinOf(options);
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
-  await assertBordersSupport(sources.context, manifest, { type: 'NodeJoin' });
+  await assertBordersSupportOperation(sources.context, manifest, { type: 'NodeJoin' });
   const plans = plansOf(manifest, request, options.count ?? 1);
   await withAws(sources.context, async (aws) => {
-    await assertMachinesAvailable(aws, manifest, plans);
+    await assertImageAndInstanceTypesAvailable(aws, manifest, plans);
     await assertQuotaForJoins(aws, sources, manifest, plans);
   });
   return plans.map((plan) => {
@@ -60,11 +60,11 @@ export async function prepareNodeJoins(
  *
  * @param known facts about the image, needed if it is not baked yet and so cannot be described
  */
-export async function assertMachinesAvailable(
+export async function assertImageAndInstanceTypesAvailable(
   aws: AwsClients,
   manifest: ZoneManifest,
   plans: readonly JoinPlan[],
-  known?: ImageFacts,
+  known?: ImageArchAndVersion,
 ): Promise<void> {
   if (plans.length === 0) return;
   const { zone, imageId, spec } = manifest;
@@ -131,17 +131,20 @@ function requestOf(
     type: 'NodeJoin',
     id: `join-${zone}-${machine.name}`,
     question: `Join ${machine.name} to ${domain}?`,
-    plan: joinPlanText(plan, costs),
+    plan: formatNodeJoinPlan(plan, costs),
     document: { ...plan, costs },
     hash,
     input: { zone, environment, bucket, role, machine: machine.name, pool },
-    done: joinResultText,
+    done: formatNodeJoinResult,
   });
 }
 
-export function joinPlanText({ machine, domain, imageId, steps, hash }: JoinPlan, costs: Costs): string {
+export function formatNodeJoinPlan(
+  { machine, domain, imageId, steps, hash }: JoinPlan,
+  costs: Costs,
+): string {
   const { name, instanceType, availabilityZone, privateIp, podCidr } = machine;
-  const rows = steps.map(({ step, kind, summary }) => [step, kind, displayText(summary)]);
+  const rows = steps.map(({ step, kind, summary }) => [step, kind, rewordForDisplay(summary)]);
   const pods = podCidr === undefined ? '' : `, pods ${podCidr}`;
   return [
     `${name} joins ${domain}: ${instanceType} in ${availabilityZone} at ${privateIp}${pods}, image ${imageId}, plan ${hash.slice(0, 12)}`,
@@ -150,7 +153,7 @@ export function joinPlanText({ machine, domain, imageId, steps, hash }: JoinPlan
   ].join('\n');
 }
 
-export const joinResultText = ({
+export const formatNodeJoinResult = ({
   machine,
   instanceId,
   privateIp,

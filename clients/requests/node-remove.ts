@@ -1,8 +1,8 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
-import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
-import { zoneOverview, selectEntries } from '../../domain/zone/state/manifest.ts';
+import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
+import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/manifest.ts';
 import { planMachineRemoval, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { queryNodeLoad } from '../zones/inspect.ts';
@@ -12,14 +12,14 @@ import {
   describeMachineStates,
   type MachineState,
 } from '../zones/machines.ts';
-import { assertBordersSupport } from '../zones/releases.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
-import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
+import { withDisruptionBudgetNames } from '../terminal/deprecated-fields.ts';
 
-export interface RemoveOptions {
+export interface NodeRemoveOptions {
   /** Also delete pods that have no controller. */
   readonly force?: boolean;
   /** Allow removing the last machine of its role. */
@@ -32,7 +32,7 @@ export async function prepareNodeRemove(
   sources: RequestDependencies,
   zone: string,
   name: string,
-  options: RemoveOptions,
+  options: NodeRemoveOptions,
 ): Promise<OperationRequest<'NodeRemove'>> {
   const { plan, state } = await planRemoval(sources, zone, name, options);
   // Only the zone's Temporal worker can list the node's pods.
@@ -42,8 +42,8 @@ export async function prepareNodeRemove(
     type: 'NodeRemove',
     id: `remove-${plan.zone}-${machine}`,
     question: `Remove ${machine} from ${domain}?`,
-    plan: removalPlanText(plan, state, load),
-    document: { ...plan, state: state.state, load: load ? withBlockingBudgets(load) : null },
+    plan: formatNodeRemovalPlan(plan, state, load),
+    document: { ...plan, state: state.state, load: load ? withDisruptionBudgetNames(load) : null },
     hash,
     input: {
       environment,
@@ -55,7 +55,7 @@ export async function prepareNodeRemove(
       instanceId: instanceId === '' ? undefined : instanceId,
       drainDeadlineMs: options.drainDeadline,
     },
-    done: removalResultText,
+    done: formatNodeRemovalResult,
   });
 }
 
@@ -63,17 +63,17 @@ async function planRemoval(
   { context }: RequestDependencies,
   zone: string,
   name: string,
-  { force = false, last = false }: RemoveOptions,
+  { force = false, last = false }: NodeRemoveOptions,
 ): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
   const manifest = await findZone(zone, context);
-  await assertBordersSupport(context, manifest, { type: 'NodeRemove' });
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeRemove' });
   const { machine, role, instanceId } = findMachine(manifest, name);
   const ofRole = listZoneMachines(manifest).filter((other) => other.role === role);
   if (ofRole.length === 1 && !last) {
     const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
     throw new ClientError(EXIT.refused, message, { expectation: '--last to confirm' });
   }
-  const parts = selectEntries(manifest, machineSelector(machine));
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   const plan = planMachineRemoval(zoneOverview(manifest), parts, { machine, instanceId, force, last });
   const wanted = ofRole.filter((one) => one.machine === machine);
   const [state] = await withAws(context, (aws) => describeMachineStates(aws, wanted));
@@ -82,7 +82,7 @@ async function planRemoval(
 }
 
 /** Renders a removal plan. Pods that will block the drain are listed first. */
-export function removalPlanText(
+export function formatNodeRemovalPlan(
   plan: RemovePlan,
   { state }: Pick<MachineState, 'state'>,
   load: NodeDrainSummary | undefined,
@@ -113,7 +113,7 @@ export function removalPlanText(
   ].join('\n');
 }
 
-export const removalResultText = ({
+export const formatNodeRemovalResult = ({
   machine,
   instanceId,
   evicted,

@@ -6,14 +6,19 @@ import { readPrices } from '../prices.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { queryNodeLoad } from '../zones/inspect.ts';
 import { findMachine, describeMachineStates } from '../zones/machines.ts';
-import { assertBordersSupport } from '../zones/releases.ts';
-import { joinResultText, joinPlanText, assertMachinesAvailable, assertQuotaForJoins } from './node-join.ts';
-import { removalPlanText, removalResultText, type RemoveOptions } from './node-remove.ts';
-import { inSlotReplacementText } from './update-plan.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
+import {
+  formatNodeJoinResult,
+  formatNodeJoinPlan,
+  assertImageAndInstanceTypesAvailable,
+  assertQuotaForJoins,
+} from './node-join.ts';
+import { formatNodeRemovalPlan, formatNodeRemovalResult, type NodeRemoveOptions } from './node-remove.ts';
+import { sameAddressReplacementText } from './update-plan.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-export interface ReplaceOptions extends Omit<RemoveOptions, 'last'> {
+export interface NodeReplaceOptions extends Omit<NodeRemoveOptions, 'last'> {
   readonly pool?: number;
 }
 
@@ -26,25 +31,28 @@ export async function prepareNodeReplace(
   sources: RequestDependencies,
   zone: string,
   name: string,
-  { pool, force = false, drainDeadline }: ReplaceOptions,
+  { pool, force = false, drainDeadline }: NodeReplaceOptions,
 ): Promise<OperationRequest<'NodeReplace'>> {
   const { context } = sources;
   const [manifest, prices] = [await findActiveZone(zone, context), await readPrices(context.prices)];
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
-  await assertBordersSupport(context, manifest, { type: 'NodeReplace', machine });
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeReplace', machine });
   const plan = planMachineReplacement(manifest, { machine, instanceId, force, pool }, nodeUserData);
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
-    await assertMachinesAvailable(aws, manifest, [join]);
+    await assertImageAndInstanceTypesAvailable(aws, manifest, [join]);
     // Check quotas only for worker nodes: their replacement is launched before the old machine is terminated.
     if (remove.role === 'worker') await assertQuotaForJoins(aws, sources, manifest, [join]);
     return (await describeMachineStates(aws, [found]))[0]?.state ?? 'unknown';
   });
   const load = remove.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), remove);
   const costs = monthlyCosts(join.steps, manifest.region, prices);
-  const [joinSection, removalSection] = [joinPlanText(join, costs), removalPlanText(remove, { state }, load)];
-  const how = inSlot ? inSlotReplacementText(remove, inSlot) : 'as a new member of etcd';
+  const [joinSection, removalSection] = [
+    formatNodeJoinPlan(join, costs),
+    formatNodeRemovalPlan(remove, { state }, load),
+  ];
+  const how = inSlot ? sameAddressReplacementText(remove, inSlot) : 'as a new member of etcd';
   return operationRequest({
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
@@ -71,6 +79,6 @@ export async function prepareNodeReplace(
     done: ({ joined, removed }) =>
       inSlot
         ? `${machine} is replaced: ${joined.instanceId} at ${joined.privateIp}, previously ${removed.instanceId || 'none'}`
-        : [joinResultText(joined), removalResultText(removed)].join('\n'),
+        : [formatNodeJoinResult(joined), formatNodeRemovalResult(removed)].join('\n'),
   });
 }

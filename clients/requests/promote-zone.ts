@@ -1,5 +1,5 @@
 import { withAws } from '../../connections/aws.ts';
-import { recordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
+import { areDnsRecordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
 import {
   oldRecordsTtlSeconds,
   requireEnvironmentHostedZoneId,
@@ -35,7 +35,7 @@ export async function preparePromoteZone(
     record: await readEnvironmentRecord(aws, bucket),
   }));
   const { zone, environment, from, to, hash } = plan;
-  const isDone = recordsUnchanged(plan) && record?.promoted === to && record?.promotion === undefined;
+  const isDone = areDnsRecordsUnchanged(plan) && record?.promoted === to && record?.promotion === undefined;
   const already = { zone, ...(from === undefined ? {} : { from }), ...(to === undefined ? {} : { to }) };
   return operationRequest({
     type: 'PromoteZone',

@@ -9,7 +9,7 @@ import type { Requester } from './start-options.ts';
 export type OperationResult<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
 
 /** The workflow input fields that are specific to an operation. The common ones, such as the actor, come at start. */
-export type RequestInput<T extends OperationType> = T extends OperationType
+export type OperationSpecificInput<T extends OperationType> = T extends OperationType
   ? Omit<StartInput<T>, Exclude<keyof OperationInput, 'environment'>>
   : never;
 
@@ -31,7 +31,7 @@ export interface StartableRequest {
 
 export interface RequestedOperation<T extends OperationType> extends Omit<StartableRequest, 'start'> {
   readonly type: T;
-  readonly input: RequestInput<T>;
+  readonly input: OperationSpecificInput<T>;
   /** The plan as printed by `--json`. */
   readonly document: object;
   /** Renders the plan as an SVG diagram. */

@@ -1,14 +1,17 @@
 /** Shared by `service roll`, `restart`, `scale` and `rollback`: plans the change of one service to a given spec. */
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import {
   buildChangeRequest,
   serviceChangeText,
-  planChangeOrThrow,
+  planServiceChangeOrThrow,
   queuedChangeHash,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import { displayedSpecDifferences } from '../../domain/services/plan/difference.ts';
-import { definitionsOf, assertNamesAndPortsFree } from '../../domain/services/plan/name-conflicts.ts';
+import {
+  routingClaimsByService,
+  assertNamesAndPortsFree,
+} from '../../domain/services/plan/name-conflicts.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serviceSpecWarnings } from '../../domain/services/kubernetes/shape.ts';
@@ -34,8 +37,8 @@ export async function prepareServiceChange(
   const services = withOAuth2ClientVersions(zoneState, { [service]: wanted.spec });
   const versioned = await withSecretVersions(context, services, `service "${service}"`);
   const desired = { ...wanted, options, spec: versioned[service] ?? wanted.spec };
-  const plan = planChangeOrThrow(buildChangeRequest(zoneState, desired, recorded[service]));
-  assertNamesAndPortsFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
+  const plan = planServiceChangeOrThrow(buildChangeRequest(zoneState, desired, recorded[service]));
+  assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const notes = serviceSpecWarnings(service, desired.spec);
   const request = operationRequest({
     type: 'RollingServiceUpdate',
@@ -43,7 +46,7 @@ export async function prepareServiceChange(
     question: `Change ${service} of ${domain}?`,
     plan: [
       serviceChangeText(plan, recorded[service]?.spec),
-      ...notes.map((line) => `note: ${displayText(line)}`),
+      ...notes.map((line) => `note: ${rewordForDisplay(line)}`),
     ].join('\n'),
     document: { plan: withDeprecatedServiceChangeFields(plan), notes, hash: plan.hash },
     hash: plan.hash,
@@ -63,7 +66,7 @@ async function queueBehindRunningRoll(
   desired: DesiredService,
   { supersede = false }: RollFlags,
 ): Promise<Request> {
-  const { findRunningRoll, supersedeRoll } = await import('./concurrent-roll.ts');
+  const { findRunningRoll, withAbortOfRunningRoll } = await import('./concurrent-roll.ts');
   const first = await findRunningRoll(await temporal(), request.id);
   if (first === undefined) return request;
   const { service, spec } = desired;
@@ -81,7 +84,7 @@ async function queueBehindRunningRoll(
     ].join('\n'),
     document: { wish: desired, after: first.id, supersede, hash },
   });
-  return supersede ? supersedeRoll(queued, first, progress) : queued;
+  return supersede ? withAbortOfRunningRoll(queued, first, progress) : queued;
 }
 
 const rolledText = ({ instances, stopped, cut }: OperationResult<'RollingServiceUpdate'>): string =>

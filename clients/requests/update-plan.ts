@@ -1,10 +1,10 @@
 /** Renders the plan of a zone update as text and as data for its diagram. */
 import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { slotAddress } from '../../domain/zone/layout/addresses.ts';
+import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
 import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
-import { addressesOf } from '../../domain/zone/layout/layout.ts';
+import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
@@ -60,7 +60,8 @@ function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
-  if (remove && inSlot) return ['±', name, `a new machine, ${how}, ${inSlotReplacementText(remove, inSlot)}`];
+  if (remove && inSlot)
+    return ['±', name, `a new machine, ${how}, ${sameAddressReplacementText(remove, inSlot)}`];
   return remove === undefined ? ['+', name, how] : ['±', remove.machine, `is replaced by ${name}: ${how}`];
 }
 
@@ -100,14 +101,17 @@ const approximateCost = ({ monthly, unpriced }: Costs): string =>
     ? 'unknown'
     : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
 
-export function machineChanges({ moves, labels }: UpdatePlan, manifest: ZoneManifest): MachineChange[] {
+export function machineChangesInUpdate(
+  { moves, labels }: UpdatePlan,
+  manifest: ZoneManifest,
+): MachineChange[] {
   const fates = new Map<string, MachineChange>();
   for (const [name, { instanceType }] of instancesOf(manifest)) {
     const { role = 'worker', slot = 0 } = parseMachineName(name) ?? {};
     const stays = labels.some(({ machine }) => machine === name) ? 'labelled' : 'stays';
     const isRemoved = moves.some(({ remove }) => remove?.machine === name);
     fates.set(name, [
-      { name, instanceType, ...slotAddress(addressesOf(manifest.spec), role, slot) },
+      { name, instanceType, ...addressOfMachineSlot(zoneAddressesFromSpec(manifest.spec), role, slot) },
       isRemoved ? 'deleted' : stays,
     ]);
   }
@@ -117,7 +121,7 @@ export function machineChanges({ moves, labels }: UpdatePlan, manifest: ZoneMani
 }
 
 /** Describes replacing a machine under the same name and address: what is kept, and what is unavailable meanwhile. */
-export function inSlotReplacementText(
+export function sameAddressReplacementText(
   { role }: ReplacePlan['remove'],
   { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
 ): string {

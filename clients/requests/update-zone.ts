@@ -8,10 +8,10 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
-import { assertBordersSupport } from '../zones/releases.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { prepareZoneSpecForUpdate } from '../credentials-in-files.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
-import { assertMachinesAvailable, assertQuotaForJoins } from './node-join.ts';
+import { assertImageAndInstanceTypesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { drawPlan } from '../pictures/plan.ts';
@@ -19,7 +19,7 @@ import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import {
   costsBeforeAndAfterUpdate,
-  machineChanges,
+  machineChangesInUpdate,
   updatePlanText,
   type UpdateImpact,
 } from './update-plan.ts';
@@ -35,7 +35,7 @@ export async function prepareUpdateZone(
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);
   const spec = prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress);
-  await assertBordersSupport(context, manifest, { type: 'UpdateZone' });
+  await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
     // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
@@ -48,7 +48,7 @@ export async function prepareUpdateZone(
     const planned = (id: string) => planUpdate(manifest, { spec, imageId: id }, nodeUserData);
     const update = planned(imageId);
     const joins = update.moves.flatMap(({ join = [] }) => join);
-    await assertMachinesAvailable(aws, { ...manifest, imageId }, joins, found);
+    await assertImageAndInstanceTypesAvailable(aws, { ...manifest, imageId }, joins, found);
     const consequences = {
       costs: costsBeforeAndAfterUpdate(update, manifest, prices),
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
@@ -118,7 +118,7 @@ function requestOf(
     id: `update-${zone}`,
     question: `Change ${domain}?`,
     plan: [machines, ...hostVolumesLines(manifest, wanted)].join('\n'),
-    picture: () => drawPlan(wanted.spec, machineChanges(plan, manifest)),
+    picture: () => drawPlan(wanted.spec, machineChangesInUpdate(plan, manifest)),
     document: { ...plan, ...consequences },
     hash,
     input: { environment, zone, bucket, ...wanted },

@@ -11,7 +11,7 @@ import {
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
-import { uncheckedRecordsText, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { findDnsNamesPointingAtZone, listRecordSets } from '../zones/environment.ts';
@@ -23,7 +23,7 @@ import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { zoneDeletionBatches, formatDeletionTable } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
+import { tryListClusterResources, describeZoneDestructionImpact } from './destruction-impact.ts';
 
 export interface UpgradeOptions {
   /** Zone file of the new zone. Default: the old zone's spec. */
@@ -63,7 +63,7 @@ export async function prepareUpgradeZone(
     sources,
     manifest.zone,
   );
-  const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneFindings> => {
+  const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneLiveState> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await listRecordSets(aws, hostedZoneId);
     const dnsRecords = await findDnsNamesPointingAtZone(aws, context, manifest);
@@ -93,7 +93,7 @@ type UpgradeSettings = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' |
 };
 
 function requestOf(
-  old: UpgradeState & OldZoneFindings,
+  old: UpgradeState & OldZoneLiveState,
   creation: OperationRequest<'CreateZone'>,
   settings: UpgradeSettings,
 ): OperationRequest<'UpgradeZone'> {
@@ -110,7 +110,7 @@ function requestOf(
       creation.plan.trimEnd(),
       changesText(plan, environment, old),
       `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${formatDeletionTable(deletions)}`,
-      destructionImpactLines(old.manifest, plan.services, old.inCluster).join('\n'),
+      describeZoneDestructionImpact(old.manifest, plan.services, old.inCluster).join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
     document: {
@@ -179,7 +179,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
 }
 
 /** State of the old zone that is only displayed. It can change at any time, so it is not part of the plan's hash. */
-export interface OldZoneFindings {
+export interface OldZoneLiveState {
   readonly led: LiveDnsRecords;
   /** The AWS resources that the old zone's cluster created. Undefined if the zone did not respond. */
   readonly inCluster: ClusterResources | undefined;
@@ -193,7 +193,7 @@ const notMoved = (plan: UpgradePlan, { names }: LiveDnsRecords): string[] =>
 function changesText(
   plan: UpgradePlan,
   environment: string,
-  { led: dnsRecords, inCluster }: OldZoneFindings,
+  { led: dnsRecords, inCluster }: OldZoneLiveState,
 ): string {
   const { zone, domain, services, soakMs } = plan;
   const stay = notMoved(plan, dnsRecords);
@@ -222,7 +222,7 @@ function namesText(
   dnsRecords: LiveDnsRecords,
 ): string {
   if (names.length > 0) return `${names.join(', ')} will point at ${to} instead of ${zone}`;
-  return `no record is moved: ${uncheckedRecordsText(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
+  return `no record is moved: ${uncheckedDnsRecordsWarning(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
 }
 
 const upgradedText = ({ zone, to, names, destroyed }: OperationResult<'UpgradeZone'>): string =>

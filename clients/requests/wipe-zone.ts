@@ -4,7 +4,7 @@ import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/
 import { formatTable } from '../terminal/output.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';
-import { readManifest } from '../zones/manifests.ts';
+import { readZoneManifest } from '../zones/manifests.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -24,7 +24,11 @@ export async function prepareWipeZone(
   const { bucket } = context.store;
   const environment = context.environment.domain;
   await withAws(context, async (aws) =>
-    assertZoneWipeable(zone, await readManifest(aws, bucket, zone), await readEnvironmentRecord(aws, bucket)),
+    assertZoneWipeable(
+      zone,
+      await readZoneManifest(aws, bucket, zone),
+      await readEnvironmentRecord(aws, bucket),
+    ),
   );
   const lost = { zone, environment };
   const found = await queryWipePlan(await temporal(), lost);

@@ -1,6 +1,6 @@
 /** Creates and updates the Temporal schedules that start operations periodically. */
 import { ScheduleAlreadyRunning, type Client } from '@temporalio/client';
-import { noteDeprecated } from '../../connections/deprecation.ts';
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
@@ -41,7 +41,7 @@ export async function putSchedule(
     everyMs >= DEPRECATED_BACKUP_INTERVAL_MS &&
     everyMs < MIN_SCHEDULE_INTERVAL_MS
   ) {
-    noteDeprecated(
+    printDeprecationWarning(
       `--every below ${MIN_SCHEDULE_INTERVAL_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
     );
   } else if (everyMs < MIN_SCHEDULE_INTERVAL_MS) {

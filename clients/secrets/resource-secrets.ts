@@ -3,7 +3,7 @@ import { createCipheriv, randomBytes } from 'node:crypto';
 import type { AwsClients } from '../../connections/aws.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
-import { sealWithKms } from './store.ts';
+import { encryptWithKms } from './store.ts';
 
 /**
  * Encrypts and uploads the secret objects among a zone's initial Kubernetes resources, for the PKI worker to decrypt.
@@ -28,7 +28,7 @@ export async function uploadResourceSecrets(
   const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
   const Body = JSON.stringify({
     algorithm: 'AES-256-GCM',
-    dataKey: await sealWithKms(aws, key, place).finally(() => key.fill(0)),
+    dataKey: await encryptWithKms(aws, key, place).finally(() => key.fill(0)),
     nonce: nonce.toString('base64'),
     authTag: cipher.getAuthTag().toString('base64'),
     ciphertext: ciphertext.toString('base64'),

@@ -12,7 +12,7 @@ import {
   readTextWithEtag,
   writeTextIfUnchanged,
 } from '../../connections/zone-store.ts';
-import { readStored, skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { parseStoredJsonText, skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import {
   SECRETS_FOLDER,
@@ -77,11 +77,12 @@ export const setSecret = (
 ): Promise<SecretVersion> =>
   withAws(context, async (aws) => {
     const object = { bucket: context.store.bucket, key: secretKey(name) };
-    const sealed = await sealWithKms(aws, value, secretEncryptionContext(object.bucket, name));
+    const sealed = await encryptWithKms(aws, value, secretEncryptionContext(object.bucket, name));
     const set = { version: randomBytes(6).toString('hex'), setAt: new Date().toISOString(), setBy };
     for (;;) {
       const current = await readTextWithEtag(aws, object.bucket, object.key);
-      const before = current && readStored(storedSecretSchema, current.text, `secret "${object.key}"`);
+      const before =
+        current && parseStoredJsonText(storedSecretSchema, current.text, `secret "${object.key}"`);
       const inUse = await versionsInUse(context, name);
       const next = JSON.stringify(withSecretVersion(before, { ...set, sealed }, inUse));
       // Retry on a concurrent write, so that both versions are kept.
@@ -101,7 +102,7 @@ export const removeSecret = (context: ZonewrightContext, name: string): Promise<
   withAws(context, (aws) => deleteObject(aws, context.store.bucket, secretKey(name)));
 
 /** Encrypts up to 4,096 bytes with the account's KMS key, using `place` as the encryption context. */
-export async function sealWithKms(
+export async function encryptWithKms(
   { kms }: Pick<AwsClients, 'kms'>,
   Plaintext: Uint8Array,
   place: string,

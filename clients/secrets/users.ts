@@ -1,6 +1,6 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
+import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-secrets.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
@@ -16,12 +16,12 @@ export async function findSecretConsumers(
   const uses = (await readZoneStates(context, onUnreadable)).flatMap(({ zone, hasSignIn, recorded }) => [
     ...(hasSignIn ? [{ name: signInSecretName(zone), user: `the router of ${zone}` }] : []),
     ...Object.entries(recorded).flatMap(([service, one]) =>
-      [...new Set([...secretsOf(one).map(({ name }) => name), ...gateSecretNames([one.spec])])].map(
-        (name) => ({
-          name,
-          user: `${service} of ${zone}`,
-        }),
-      ),
+      [
+        ...new Set([...secretsOf(one).map(({ name }) => name), ...secretNamesUsedByMetricGates([one.spec])]),
+      ].map((name) => ({
+        name,
+        user: `${service} of ${zone}`,
+      })),
     ),
   ]);
   const byName = Map.groupBy(uses, ({ name }) => name);

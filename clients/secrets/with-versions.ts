@@ -1,5 +1,5 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
+import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-secrets.ts';
 import { resolveSecretVersions } from '../../domain/services/state/secret-versions.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { listSecretVersions } from './store.ts';
@@ -18,7 +18,7 @@ export async function withSecretVersions(
   const specs = Object.values(services);
   const named = [
     ...specs.flatMap(({ secrets = [] }) => secrets.map(({ name }) => name)),
-    ...gateSecretNames(specs),
+    ...secretNamesUsedByMetricGates(specs),
   ];
   if (named.length === 0) return services;
   return resolveSecretVersions(services, await listSecretVersions(context, [...new Set(named)]), where);

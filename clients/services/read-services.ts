@@ -1,4 +1,4 @@
-import { noteDeprecated } from '../../connections/deprecation.ts';
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
@@ -27,7 +27,7 @@ export async function readServices(path: string): Promise<ServicesSpec> {
         expected: 'another name for the service: this one is reserved',
       },
     ]);
-  for (const note of servicesDeprecationNotes(written)) noteDeprecated(`${path}: ${note}`);
+  for (const note of servicesDeprecationNotes(written)) printDeprecationWarning(`${path}: ${note}`);
   return parse(servicesSchema, withoutUnrunnableServices(written), path);
 }
 

@@ -9,8 +9,8 @@ import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/s
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { listManifests, listManifestsFor } from '../zones/manifests.ts';
-import { assertBordersSupport } from '../zones/releases.ts';
+import { listZoneManifests, listManifestsToFindZone } from '../zones/manifests.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
 
 /**
  * Reads the state of one active zone, including its recorded services.
@@ -27,10 +27,10 @@ export async function readZoneState(
   return withAws(context, async (aws) => {
     const { bucket } = context.store;
     const manifests = await (zone === undefined
-      ? listManifests(aws, bucket)
-      : listManifestsFor(aws, bucket, zone));
+      ? listZoneManifests(aws, bucket)
+      : listManifestsToFindZone(aws, bucket, zone));
     const manifest = pick(manifests, zone);
-    if (operation !== undefined) await assertBordersSupport(context, manifest, { type: operation });
+    if (operation !== undefined) await assertBordersSupportOperation(context, manifest, { type: operation });
     return readZoneStateForManifest(aws, bucket, manifest);
   });
 }
@@ -42,7 +42,7 @@ export const readZoneStates = (
 ): Promise<ZoneState[]> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;
-    const manifests = (await listManifests(aws, bucket, onUnreadable)).filter(
+    const manifests = (await listZoneManifests(aws, bucket, onUnreadable)).filter(
       ({ state }) => state === 'active',
     );
     const states = await Promise.all(

@@ -9,7 +9,7 @@ import {
   type OperationWait,
 } from '../../domain/explain.ts';
 import type { OperationState } from '../../domain/operations/states.ts';
-import { isErrorRetry } from '../operations/retries.ts';
+import { isRetryCausedByError } from '../operations/retries.ts';
 import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';
@@ -53,7 +53,7 @@ export function renderOperationMessage(view: OperationView): {
   const statusLines = [
     ...(waits.length === 0 && question === undefined && headline !== state ? [escapeMrkdwn(headline)] : []),
     ...waits.map(waitText),
-    ...retries.filter(isErrorRetry).map(retryText),
+    ...retries.filter(isRetryCausedByError).map(retryText),
     ...(paused
       ? [
           `paused by ${formatUserMention(pausedByUser(paused))}, ${slackDate(paused.since)}${reasonSuffix(paused.reason)}`,

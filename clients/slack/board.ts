@@ -5,14 +5,14 @@ import type { Explanation, OperationProgress, StepView } from '../../domain/expl
 import { UnknownOperation } from '../operations/describe.ts';
 import {
   explainEndedOperation,
-  explanationFromMemo,
+  operationStatusFromMemo,
   pollOperation,
   type OperationSnapshot,
 } from '../operations/explain.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { renderOperationMessage } from './blocks.ts';
 import { slackRetryAfterSeconds, type SlackChannel } from './channel.ts';
-import { readPostedMessages, readThreadKeys, type PostedMessage } from './posted-messages.ts';
+import { readPostedMessages, readPostedReplyDedupKeys, type PostedMessage } from './posted-messages.ts';
 import { threadReplies } from './thread.ts';
 
 export interface OperationBoardOptions {
@@ -104,7 +104,7 @@ export class OperationBoard {
     const all = messages.map(async ({ id, runId, operation }): Promise<TrackedOperation | undefined> => {
       const handle = temporal.workflow.getHandle(id, runId);
       const description = await handle.describe();
-      const summary = explanationFromMemo(description);
+      const summary = operationStatusFromMemo(description);
       const startedAt = description.startTime.toISOString();
       return {
         id,
@@ -144,7 +144,7 @@ export class OperationBoard {
       shown.lines = new Set();
     } else if (shown.message !== text && !ended) await channel.update(rendered, { ...metadata, ts });
     shown.message = text;
-    shown.lines ??= await readThreadKeys(slack, channelId, ts);
+    shown.lines ??= await readPostedReplyDedupKeys(slack, channelId, ts);
     for (const line of threadReplies(status.explanation, status.progress, tracked.endedAt)) {
       if (shown.lines.has(line.key)) continue;
       await channel.line(ts, line.key, line.text);

@@ -13,7 +13,7 @@ import { temporalUiLink } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
 import type { TemporalSession } from '../../connections/session.ts';
-import { tryReadRecord } from '../operations/history.ts';
+import { tryReadOperationRecord } from '../operations/history.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { OperationBoard, type OperationBoardOptions } from './board.ts';
 import { SlackChannel, slackRetryAfterSeconds } from './channel.ts';
@@ -21,7 +21,7 @@ import { SLACK_COMMANDS, type SlackStartCommand } from './commands.ts';
 import { registerSlackHandlers } from './handlers.ts';
 import { SlackPermissions } from './permissions.ts';
 import type { SlackTransport, SlackSettings } from './settings.ts';
-import { SlackRequests } from './start-requests.ts';
+import { SlackRequestHandler } from './start-requests.ts';
 
 export interface BotOptions {
   readonly session: TemporalSession;
@@ -48,7 +48,7 @@ export const SLACK_EVENTS_PATH = '/slack/events';
 const stepsInStore =
   (session: TemporalSession): OperationBoardOptions['recordedSteps'] =>
   async (operation) => {
-    const record = await tryReadRecord(session, operation);
+    const record = await tryReadOperationRecord(session, operation);
     if (record instanceof Error) throw record;
     return record?.steps;
   };
@@ -78,7 +78,7 @@ export class SlackBot {
       deferInitialization: true,
     });
     const permissions = new SlackPermissions(policy, this.#app.client);
-    const requests = new SlackRequests(
+    const requests = new SlackRequestHandler(
       session,
       permissions,
       policy,

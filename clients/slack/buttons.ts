@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Explanation } from '../../domain/explain.ts';
 import { truncate } from '../../domain/text/truncate.ts';
-import { encodePayload } from './text.ts';
+import { encodeSlackPayload } from './text.ts';
 
 /** A button's payload: the control request to send to an operation. */
 export const controlActionSchema = z.strictObject({
@@ -46,7 +46,7 @@ function button(action: ControlAction): object {
     type: 'button',
     action_id: `${CONTROL_ACTION_ID_PREFIX}${control}:${choice ?? ''}`,
     text: { type: 'plain_text', text: truncate(buttonLabel(action), 75) },
-    value: encodePayload(action),
+    value: encodeSlackPayload(action),
     ...(style === undefined ? {} : { style }),
   };
 }

@@ -13,7 +13,7 @@ import { CONTROL_ACTION_ID_PREFIX, controlActionSchema } from './buttons.ts';
 import { parseModalMetadata, REASON_MODAL_CALLBACK_ID, reasonModal, submittedReason } from './modal.ts';
 import { CANCEL_BUTTON_ACTION_ID, slackErrorText, START_BUTTON_ACTION_ID } from './replies.ts';
 import { sectionBlock } from './text.ts';
-import { slackIdempotencyKey, type SlackRequests } from './start-requests.ts';
+import { slackIdempotencyKey, type SlackRequestHandler } from './start-requests.ts';
 
 /** How long a request is remembered for deduplication. */
 const DEDUPLICATION_MS = 600_000;
@@ -40,7 +40,7 @@ export const SLASH_COMMAND = '/zonewright';
 type Click = SlackActionMiddlewareArgs<BlockAction<ButtonAction>>;
 
 /** Registers the bot's handlers. @param channel where to reply if a request does not name a channel */
-export function registerSlackHandlers(app: App, requests: SlackRequests, channel: string): void {
+export function registerSlackHandlers(app: App, requests: SlackRequestHandler, channel: string): void {
   const handlers = new Handlers(app, requests, channel);
   app.command(SLASH_COMMAND, (args) => handlers.command(args));
   app.action<BlockAction<ButtonAction>>(START_BUTTON_ACTION_ID, (args) => handlers.start(args));
@@ -57,11 +57,11 @@ export function registerSlackHandlers(app: App, requests: SlackRequests, channel
 /** Handles Slack requests. Each is acknowledged first and answered later, because Slack times out after 3 seconds. */
 class Handlers {
   readonly #app: App;
-  readonly #requests: SlackRequests;
+  readonly #requests: SlackRequestHandler;
   readonly #channel: string;
   readonly #once = new Deduplicator();
 
-  constructor(app: App, requests: SlackRequests, channel: string) {
+  constructor(app: App, requests: SlackRequestHandler, channel: string) {
     this.#app = app;
     this.#requests = requests;
     this.#channel = channel;

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import { buttonLabel, controlActionSchema, type ControlAction } from './buttons.ts';
-import { encodePayload, sectionBlock, unescapeSlackText } from './text.ts';
+import { encodeSlackPayload, sectionBlock, unescapeSlackText } from './text.ts';
 
 export const REASON_MODAL_CALLBACK_ID = 'reason';
 const BLOCK = 'reason';
@@ -28,7 +28,7 @@ export function reasonModal(action: ModalMetadata): Record<string, unknown> {
   return {
     type: 'modal',
     callback_id: REASON_MODAL_CALLBACK_ID,
-    private_metadata: encodePayload(action),
+    private_metadata: encodeSlackPayload(action),
     title: { type: 'plain_text', text: truncate(buttonLabel(action), 24) },
     submit: { type: 'plain_text', text: truncate(buttonLabel(action), 24) },
     close: { type: 'plain_text', text: 'Cancel' },

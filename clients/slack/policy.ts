@@ -5,7 +5,7 @@ import { deprecatedPolicyKeys, policyDeprecationNotes } from '../../domain/depre
 import { operations } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import { noteDeprecated } from '../../connections/deprecation.ts';
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 
@@ -49,7 +49,7 @@ export function readSlackPolicy(file: string): SlackPolicy {
   }
   const where = `the Slack policy "${file}"`;
   const policy = parse(policySchema, parseYaml(readFileUpToLimit(file), where, policySchema), where);
-  for (const note of policyDeprecationNotes(policy)) noteDeprecated(note);
+  for (const note of policyDeprecationNotes(policy)) printDeprecationWarning(note);
   return policy;
 }
 

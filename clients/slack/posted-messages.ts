@@ -65,7 +65,7 @@ function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string
 }
 
 /** Reads the deduplication keys of the replies that the bot has already posted in a thread. */
-export async function readThreadKeys(
+export async function readPostedReplyDedupKeys(
   slack: webApi.WebClient,
   channel: string,
   ts: string,

@@ -21,7 +21,7 @@ import type { ModalMetadata } from './modal.ts';
 import type { SlackPermissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
-import { truncateEscaped, encodePayload, sectionBlock, slackUserIdentity } from './text.ts';
+import { truncateEscaped, encodeSlackPayload, sectionBlock, slackUserIdentity } from './text.ts';
 import { parseSlashCommand } from './parse-command.ts';
 
 export interface SlackSender {
@@ -40,7 +40,7 @@ export const slackIdempotencyKey = (...parts: readonly string[]): string =>
 const MAX_COMMAND_LENGTH = 1_500;
 const DURATION_OPTIONS = new Set(['soak', 'question-deadline']);
 
-export class SlackRequests {
+export class SlackRequestHandler {
   readonly #session: TemporalSession;
   readonly #permissions: SlackPermissions;
   readonly #policy: SlackPolicy;
@@ -116,7 +116,7 @@ export class SlackRequests {
 
   #planMessage(request: StartableRequest, text: string, sender: SlackSender, note?: string): SlackMessage {
     const idempotencyKey = slackIdempotencyKey(sender.trigger, request.hash);
-    const value = encodePayload({ text, hash: request.hash, request: idempotencyKey });
+    const value = encodeSlackPayload({ text, hash: request.hash, request: idempotencyKey });
     return { text: request.question, blocks: planBlocks(request, value, note) };
   }
 
@@ -164,17 +164,17 @@ export class SlackRequests {
       ({ id, type, state, headline = '' }) =>
         `*${state}* ${type} ${inlineCode(id)} ${escapeMrkdwnLine(headline)}`,
     );
-    return plainMessage(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
+    return plainSlackMessage(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
   }
 
   #help(): SlackMessage {
     const readOnly = ['/zonewright list', '/zonewright explain <operation>'];
     const usages = [...readOnly, ...this.#commands.map(commandUsage)].map((line) => inlineCode(line));
-    return plainMessage(usages.join('\n'));
+    return plainSlackMessage(usages.join('\n'));
   }
 }
 
-export const plainMessage = (text: string): SlackMessage => ({
+export const plainSlackMessage = (text: string): SlackMessage => ({
   text: truncateEscaped(text, 1_000),
   blocks: [sectionBlock(text)],
 });

@@ -31,7 +31,7 @@ export const unescapeSlackText = (text: string): string =>
     .replaceAll('&amp;', '&');
 
 /** Encodes a button or modal payload as JSON without the characters that Slack would escape. */
-export const encodePayload = (value: unknown): string =>
+export const encodeSlackPayload = (value: unknown): string =>
   JSON.stringify(value).replaceAll(/[&<>]/g, (one) => `\\u00${one.charCodeAt(0).toString(16)}`);
 
 /** Formats a time that Slack shows in each reader's time zone, e.g. "Today at 17:37:25". */

@@ -16,7 +16,7 @@ export function displayWidth(text: string): number {
 }
 
 /** Reduces a value to one line of known width. Tabs become spaces, because their width depends on the position. */
-export const cellText = (text: string): string => printable(text).replaceAll('\t', ' ');
+export const toSingleLineCell = (text: string): string => printable(text).replaceAll('\t', ' ');
 
 /** Returns the longest prefix of the text that fits in `columns` terminal columns. Never splits a character. */
 function prefixWithin(text: string, columns: number): string {

@@ -18,7 +18,7 @@ export const deprecatedScheduleFields = (plan: object): { readonly retention?: R
   'rules' in plan ? { retention: plan.rules as Retention } : {};
 
 /** `node join --count`: adds `joins`, the old name of `operations`. */
-export const deprecatedOutcomesFields = (
+export const deprecatedNodeJoinFields = (
   types: readonly string[],
   operations: readonly unknown[],
 ): { readonly joins?: readonly unknown[] } =>
@@ -87,7 +87,7 @@ type LoadWithBudgets = Omit<NodeDrainSummary, 'blocked'> & {
 };
 
 /** `node remove --plan`: adds `load.blocked[].budget` (`<namespace>/<name>`), parsed from the border's `because` text. */
-export const withBlockingBudgets = (load: NodeDrainSummary): LoadWithBudgets => ({
+export const withDisruptionBudgetNames = (load: NodeDrainSummary): LoadWithBudgets => ({
   ...load,
   blocked: load.blocked.map((blocked) => {
     const name = /^The disruption budget (\S+) /.exec(blocked.because)?.[1];

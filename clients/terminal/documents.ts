@@ -19,14 +19,14 @@ import type { ConvertedCertificate } from '../../domain/services/spec/pki-catalo
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { SecretVersion } from '../../domain/services/state/secret-versions.ts';
-import type { LayerHealth } from '../../domain/zone/state/health.ts';
+import type { ClusterComponentHealth } from '../../domain/zone/state/health.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { DelegationSet, DelegationStatus } from '../../domain/zone/dns/delegation.ts';
-import type { MachineRelease } from '../../domain/zone/state/releases.ts';
+import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import type { DoctorReport } from '../doctor/doctor.ts';
 import type { BakedImage } from '../images/catalog.ts';
 import type { Notification } from '../notify/notification.ts';
-import type { ExplainResult } from '../operations/explain.ts';
+import type { OperationStatusWithSource } from '../operations/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
 import type { OperationRecord } from '../operations/records.ts';
@@ -34,7 +34,7 @@ import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
-import type { WatchState } from '../zones/watch.ts';
+import type { AutoReplaceState } from '../zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 
 export interface Documents {
@@ -61,15 +61,15 @@ export interface Documents {
     readonly operation: Omit<OperationSummary, 'said'>;
     readonly steps: readonly StepView[];
     /** Present while the operation is open. */
-    readonly explanation?: ExplainResult['explanation'];
+    readonly explanation?: OperationStatusWithSource['explanation'];
     /** Present once the operation has ended, like `result` and `error`. */
-    readonly decisions?: ExplainResult['explanation']['decisions'];
+    readonly decisions?: OperationStatusWithSource['explanation']['decisions'];
     readonly result?: unknown;
     readonly error?: Pick<OperationFailure, 'message'> & Partial<OperationFailure>;
     readonly record?: OperationRecord;
   };
   /** `op explain`: what the operation is doing or waiting for, and what the user can do. */
-  'explanation/1': ExplainResult;
+  'explanation/1': OperationStatusWithSource;
   /** `op decide`, `approve`, `reject`, `retry`: the decision and the operation's response. */
   'decision/1': {
     readonly operation: string;
@@ -98,14 +98,14 @@ export interface Documents {
   'health/1': {
     readonly zone: string;
     readonly healthy: boolean;
-    readonly layers: readonly LayerHealth[];
+    readonly layers: readonly ClusterComponentHealth[];
     /** The zonewright release and capabilities of each machine; absent if AWS does not respond. */
-    readonly releases?: readonly MachineRelease[];
+    readonly releases?: readonly MachineZonewrightVersion[];
     /** When the zone's certificates expire. An expired one makes `healthy` false. */
     readonly certificates: ZoneCertificates;
   };
   /** `zone watch`: the settings for automatic machine replacement, which are absent after `--end`. */
-  'watch/1': WatchState;
+  'watch/1': AutoReplaceState;
   /** `zone tunnel`: printed when the tunnel is open. The tunnel closes when the command exits. */
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
   /** `zone ssh` and `zone tunnel` with a command: that command's exit code and output. */

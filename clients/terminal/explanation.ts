@@ -2,18 +2,18 @@
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
-import type { ExplainResult } from '../operations/explain.ts';
+import type { OperationStatusWithSource } from '../operations/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { formatTable } from './output.ts';
-import { formatUnpolledQueueWarning, waitLines } from './screen.ts';
+import { formatUnpolledQueueWarning, formatOperationWaitLines } from './screen.ts';
 
 /** Formats the line that names the user or schedule that started an operation, and the reason given. */
 export const formatStartedBy = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
   `started by ${formatUserIdentity(explanation)}${reasonSuffix(explanation.reason)}`;
 
 /** Formats one line for each question of an operation that has been answered. */
-export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
+export const answeredQuestionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
   decisions.map(
     ({ question, choice, at, reason, ...by }) =>
       `decided: ${question}: ${choice} (${formatUserIdentity(by)}, ${formatTime(at)}${reasonSuffix(reason)})`,
@@ -39,7 +39,7 @@ function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
   return ['', formatTable(['name', 'type', 'ttl', 'value'], rows), ''];
 }
 
-export function explainText(explained: ExplainResult): string {
+export function formatExplainOutput(explained: OperationStatusWithSource): string {
   const { explanation, from, queue, steps = [], result, unpolled } = explained;
   const { operation, type, zone, state, youCan } = explanation;
   const headline = printableMessage(explanation.headline);
@@ -49,10 +49,10 @@ export function explainText(explained: ExplainResult): string {
     formatStartedBy(explanation),
     ...steps.map(stepLine),
     // Skip the line that repeats the headline, such as an open question.
-    ...waitLines(explanation).filter((line) => line !== headline),
+    ...formatOperationWaitLines(explanation).filter((line) => line !== headline),
     ...recordsToAdd(explanation),
     ...(youCan.length > 0 ? [`you can: ${youCan.join(', ')}`] : []),
-    ...decisionLines(explanation),
+    ...answeredQuestionLines(explanation),
     ...(state === 'done' && formatOperationResult(result) !== '' ? [formatOperationResult(result)] : []),
     ...unpolled.map(formatUnpolledQueueWarning),
     ...(from === 'memo'

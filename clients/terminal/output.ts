@@ -5,7 +5,7 @@ import type { ExitCode } from '../../connections/errors.ts';
 import { printableJson, printableLines } from '../../domain/text/printable.ts';
 import type { Document } from './documents.ts';
 import type { OperationPresenter } from './presenter.ts';
-import { cellText, displayWidth, cutToColumns, padToColumns } from './columns.ts';
+import { toSingleLineCell, displayWidth, cutToColumns, padToColumns } from './columns.ts';
 
 export interface Output {
   readonly json: boolean;
@@ -77,7 +77,7 @@ export function formatTable(
   cells: ReadonlyArray<readonly string[]>,
   width = currentOutput.getStore()?.width ?? Infinity,
 ): string {
-  const rows = cells.map((row) => row.map(cellText));
+  const rows = cells.map((row) => row.map(toSingleLineCell));
   const widths = head.map((title, at) =>
     Math.max(title.length, ...rows.map((row) => displayWidth(row[at] ?? ''))),
   );

@@ -1,7 +1,7 @@
 /** Draws an operation's steps as a tree with durations, grouped by the part of the step id before the first slash. */
 import type { StepView } from '../../domain/explain.ts';
 import { formatDuration } from './output.ts';
-import { cellText, displayWidth, cutToColumns } from './columns.ts';
+import { toSingleLineCell, displayWidth, cutToColumns } from './columns.ts';
 
 export interface Colors {
   readonly green: (text: string) => string;
@@ -79,7 +79,9 @@ function stepLine(step: StepView, options: StepTreeOptions, name: string, indent
   const mark = colorByState(step.state, STEP_SYMBOLS[step.state], colors);
   const time = spanOf([step], now);
   const free = width - indent.length - 2 - displayWidth(name);
-  const ends = [cellText(step.made ?? ''), '…'].map((resourceId) => [time, resourceId].map(withGap).join(''));
+  const ends = [toSingleLineCell(step.made ?? ''), '…'].map((resourceId) =>
+    [time, resourceId].map(withGap).join(''),
+  );
   const end = ends.find((text) => displayWidth(text) <= free) ?? '';
   const room = free - displayWidth(end);
   const failure = step.state === 'failed' ? (step.error?.split('\n')[0] ?? '') : '';
@@ -93,7 +95,7 @@ const withGap = (text: string): string => (text === '' ? '' : `  ${text}`);
 
 /** Truncates the text, or drops it if only a few letters would fit. */
 const fitOrDrop = (text: string, room: number): string =>
-  room < 8 ? '' : cutToColumns(cellText(text), room);
+  room < 8 ? '' : cutToColumns(toSingleLineCell(text), room);
 
 /** The state of a group: the most significant state among its steps. */
 function stateOf(steps: readonly StepView[]): StepView['state'] {

@@ -1,10 +1,16 @@
 /** The releases of a zone's machines, as `zone show` and `zone health` print them. */
-import { migrateCommand, operationsUnsupportedByBorder } from '../../domain/zone/state/border-needs.ts';
-import type { MachineRelease } from '../../domain/zone/state/releases.ts';
+import {
+  zoneMigrationCommandLine,
+  operationsUnsupportedByBorder,
+} from '../../domain/zone/state/border-needs.ts';
+import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { formatTable } from './output.ts';
 
 /** Formats a table of the zonewright release on each group of similar machines, then warns of outdated borders. */
-export function machineReleaseTableLines(zone: string, releases: readonly MachineRelease[]): string[] {
+export function machineReleaseTableLines(
+  zone: string,
+  releases: readonly MachineZonewrightVersion[],
+): string[] {
   const groups = Map.groupBy(releases, ({ role, release, imageId, agents, activities }) =>
     JSON.stringify([role, release, imageId, agents, activities]),
   );
@@ -30,8 +36,8 @@ export function machineReleaseTableLines(zone: string, releases: readonly Machin
   return ['', formatTable(head, rows), ...releases.flatMap((each) => tooOld(zone, each) ?? [])];
 }
 
-function tooOld(zone: string, border: MachineRelease): string | undefined {
+function tooOld(zone: string, border: MachineZonewrightVersion): string | undefined {
   const refused = border.role === 'border' ? operationsUnsupportedByBorder(border) : [];
   if (refused.length === 0) return undefined;
-  return `${border.machine} runs a zonewright version that is too old for ${refused.join(', ')}: run "${migrateCommand(zone)}"`;
+  return `${border.machine} runs a zonewright version that is too old for ${refused.join(', ')}: run "${zoneMigrationCommandLine(zone)}"`;
 }

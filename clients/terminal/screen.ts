@@ -11,7 +11,7 @@ import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
-import { isErrorRetry } from '../operations/retries.ts';
+import { isRetryCausedByError } from '../operations/retries.ts';
 import { wrapToColumns } from './columns.ts';
 import { formatDuration } from './output.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
@@ -81,7 +81,7 @@ const withoutCounters = (text: string): string =>
 const firstLine = (text: string): string => text.split('\n')[0] ?? '';
 
 /** Formats an operation's waits, retries, pause and open question. */
-export const waitLines = (explanation: Explanation): string[] =>
+export const formatOperationWaitLines = (explanation: Explanation): string[] =>
   noticesOf(explanation, true).flatMap(({ lines }) => lines.map(printableMessage));
 
 /** Formats a question, the command that answers it, and its default answer. */
@@ -98,7 +98,7 @@ export const questionLines = (
 function retryLine(retry: ActivityRetry, withAttempt: boolean): string {
   const { activity, attempt, error, since, until, next } = retry;
   const times = since && until ? ` since ${formatTime(since)}, retrying until ${atUtc(until)}` : '';
-  const line = `${isErrorRetry(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
+  const line = `${isRetryCausedByError(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
   if (!withAttempt) return line;
   return `${line} (attempt ${attempt}${next === undefined ? ' now' : `: ${formatDeadlineTime(next)}`})`;
 }
@@ -144,7 +144,7 @@ export function renderProgressFrame(
 ): string[] {
   const { colors, now, width, height } = frame;
   const messages = [
-    ...(explanation ? waitLines(explanation) : []),
+    ...(explanation ? formatOperationWaitLines(explanation) : []),
     ...unpolled.map(formatUnpolledQueueWarning),
   ];
   const waits = messages.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));

@@ -1,6 +1,6 @@
 /** A compact progress display: one line per group of steps, with failures and questions in full. */
 import type { StepView } from '../../domain/explain.ts';
-import { isErrorRetry } from '../operations/retries.ts';
+import { isRetryCausedByError } from '../operations/retries.ts';
 import { formatDuration } from './output.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { STEP_SYMBOLS } from './progress-tree.ts';
@@ -39,7 +39,7 @@ export class SummaryScreen implements ProgressScreen {
       this.#listener.status(undefined);
       return;
     }
-    const retries = (explanation?.retries ?? []).filter(isErrorRetry);
+    const retries = (explanation?.retries ?? []).filter(isRetryCausedByError);
     const failures = retries.map(({ activity, error }) => `; retrying ${activity}: ${error.split('\n')[0]}`);
     this.#listener.status(`${activityOf(steps, explanation?.waits[0]?.what)}${failures.join('')}`);
   }

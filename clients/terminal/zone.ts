@@ -4,7 +4,7 @@ import { retentionRulesText } from '../../domain/etcd/retention.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MachineView } from '../zones/machines.ts';
-import { watchStatusLines } from '../zones/watch.ts';
+import { autoReplaceStatusLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { UnavailableSource } from '../overview/partial-reader.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
@@ -13,7 +13,7 @@ import { formatTable } from './output.ts';
 import { machineReleaseTableLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 
-export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string {
+export function formatZoneOverview(manifest: ZoneManifest, overview: ZoneOverview): string {
   const { domain, state } = manifest;
   const { health, machines, services, problems = [], unseen } = overview;
   const healthSuffix = health === undefined ? '' : `, ${health === 'unknown' ? 'health unknown' : health}`;
@@ -59,7 +59,7 @@ function factLines(
         ]),
     ...(watched === undefined || watched === null
       ? []
-      : watchStatusLines(watched).map((line, at) => fact(at === 0 ? 'watched' : '', line))),
+      : autoReplaceStatusLines(watched).map((line, at) => fact(at === 0 ? 'watched' : '', line))),
   ];
 }
 

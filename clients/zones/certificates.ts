@@ -20,7 +20,7 @@ import {
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
-import { parseStored, readStored } from '../../domain/store/formats.ts';
+import { parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
@@ -80,11 +80,19 @@ function certificatesIn(
   entry: ManifestEntry,
   seen: Set<string>,
 ): CertificateValidity[] {
-  const { certificates, authorities } = readStored(machineCertificatesSchema, text, `"${entry.ref?.id}"`);
-  const { facts } = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
+  const { certificates, authorities } = parseStoredJsonText(
+    machineCertificatesSchema,
+    text,
+    `"${entry.ref?.id}"`,
+  );
+  const { facts } = parseStoredDocument(
+    machineCertificates.plan,
+    entry.plan,
+    `the plan of step "${entry.step}"`,
+  );
   // Skip certificates that may safely expire: the bootstrap certificate, and those of services that left the node.
   const lasting = certificateProfiles(
-    parseStored(machineFactsSchema, facts, `the description of machine ${machine}`),
+    parseStoredDocument(machineFactsSchema, facts, `the description of machine ${machine}`),
   ).filter(({ neededUntil }) => neededUntil === undefined);
   const found = lasting.flatMap(({ id }) => {
     const pem = certificates[id];

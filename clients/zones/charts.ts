@@ -7,9 +7,12 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { BUILT_IN_APIS, apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
-import { MAX_RENDERED_BYTES, type ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
-import type { HelmHook, InstallPhases } from '../../domain/zone/kubernetes/resource-stages.ts';
-import { parseManifests } from './manifest-text.ts';
+import {
+  MAX_RENDERED_RESOURCES_BYTES,
+  type InitialResourceSource,
+} from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { HelmHook, ObjectsByHelmInstallPhase } from '../../domain/zone/kubernetes/resource-stages.ts';
+import { parseKubernetesManifests } from './manifest-text.ts';
 import {
   extractKubernetesObjects,
   type ObjectWithOrigin,
@@ -29,11 +32,11 @@ export interface HelmSettings {
  * @throws {InvalidInput} with Helm's error message
  */
 export async function renderChart(
-  source: ResourceSource,
+  source: InitialResourceSource,
   folder: string,
   helm: HelmSettings,
   earlierApis: readonly string[] = [],
-): Promise<InstallPhases<ObjectWithOrigin>> {
+): Promise<ObjectsByHelmInstallPhase<ObjectWithOrigin>> {
   const render = (apis: readonly string[], ...options: string[]) =>
     template(source, folder, helm, [
       ...[...BUILT_IN_APIS, ...earlierApis, ...apis].map((api) => `--api-versions=${api}`),
@@ -102,7 +105,7 @@ function hookOf(document: unknown): HookAnnotations | undefined {
 
 /** Runs `helm template` and returns each document with the chart file that it came from. */
 async function template(
-  { name, namespace, chart = '', values = {} }: ResourceSource,
+  { name, namespace, chart = '', values = {} }: InitialResourceSource,
   folder: string,
   helm: HelmSettings,
   options: readonly string[],
@@ -111,7 +114,7 @@ async function template(
   const common = [`--namespace=${namespace}`, `--kube-version=${helm.kubernetesVersion}`, '--values=-'];
   const args = ['template', name, where, ...common, ...options];
   const rendering = promisify(execFile)(await helm.program(), args, {
-    maxBuffer: MAX_RENDERED_BYTES,
+    maxBuffer: MAX_RENDERED_RESOURCES_BYTES,
     timeout: 120_000,
   });
   // Ignore EPIPE: if Helm exits before reading the values, its own error is reported below.
@@ -126,6 +129,6 @@ async function template(
   return files.flatMap((file) => {
     const end = file.indexOf('\n');
     const origin = file.slice(0, end);
-    return parseManifests(file.slice(end + 1), origin).map(({ value }) => ({ value, origin }));
+    return parseKubernetesManifests(file.slice(end + 1), origin).map(({ value }) => ({ value, origin }));
   });
 }

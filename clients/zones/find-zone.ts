@@ -2,7 +2,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { listManifestsFor } from './manifests.ts';
+import { listManifestsToFindZone } from './manifests.ts';
 
 /**
  * Finds a zone's manifest by zone name or domain.
@@ -13,7 +13,7 @@ export async function findZone(
   zone: string,
   context: ZonewrightContext = loadContext(),
 ): Promise<ZoneManifest> {
-  const manifests = await withAws(context, (aws) => listManifestsFor(aws, context.store.bucket, zone));
+  const manifests = await withAws(context, (aws) => listManifestsToFindZone(aws, context.store.bucket, zone));
   const found = manifests.find((one) => one.zone === zone || one.domain === zone);
   if (found !== undefined) return found;
   const known = manifests.filter(({ state }) => state !== 'destroyed').map((one) => one.zone);

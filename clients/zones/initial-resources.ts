@@ -7,16 +7,16 @@ import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import {
-  MAX_RENDERED_BYTES,
+  MAX_RENDERED_RESOURCES_BYTES,
   renderedResourcesKey,
   withHostNetworkForAwsAccess,
   type RenderedResources,
-  type ResourceSource,
+  type InitialResourceSource,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
 import {
   hasRedactedChartValues,
   isKubernetesSecret,
-  MAX_SEALED_BYTES,
+  MAX_ENCRYPTED_RESOURCES_BYTES,
   redactSecretData,
   redactChartValues,
 } from '../../domain/zone/kubernetes/resource-secrets.ts';
@@ -24,8 +24,8 @@ import {
   IMPLICIT_NAMESPACE_ORIGIN,
   planApplyStages,
   providedNamespacesAndApis,
-  type RenderedDocument,
-  type StagedDocument,
+  type RenderedManifestOrChart,
+  type StagedManifestOrChart,
 } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
@@ -55,7 +55,7 @@ const MAX_INLINE_LENGTH = 24_000;
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
 export async function renderInitialResources(
-  sources: readonly ResourceSource[],
+  sources: readonly InitialResourceSource[],
   folder: string,
   helm: HelmSettings,
 ): Promise<RenderedResourceEntry[]> {
@@ -65,8 +65,8 @@ export async function renderInitialResources(
     sources.map((source) => () => withEntryName(source.name, read(source, folder, helm, existing))),
   );
   const bytes = rendered.reduce((sum, { secrets = '' }) => sum + Buffer.byteLength(secrets), 0);
-  if (bytes <= MAX_SEALED_BYTES) return rendered;
-  const expected = `at most ${MAX_SEALED_BYTES / 2 ** 20} MiB of Secrets and other objects that are stored encrypted`;
+  if (bytes <= MAX_ENCRYPTED_RESOURCES_BYTES) return rendered;
+  const expected = `at most ${MAX_ENCRYPTED_RESOURCES_BYTES / 2 ** 20} MiB of Secrets and other objects that are stored encrypted`;
   throw new InvalidInput('the initial resources', [{ path: 'resources', value: `${bytes} bytes`, expected }]);
 }
 
@@ -83,7 +83,7 @@ async function withEntryName<T>(name: string, reading: Promise<T>): Promise<T> {
 
 /** Renders one entry of `resources`. `existing` holds the namespaces and APIs created so far, and is extended. */
 async function read(
-  source: ResourceSource,
+  source: InitialResourceSource,
   folder: string,
   helm: HelmSettings,
   existing: Set<string>,
@@ -128,7 +128,7 @@ async function read(
  *
  * @throws {InvalidInput} if an object or the whole entry is too large to be applied at all
  */
-function checkObjects(name: string, { objects, origins }: StagedDocument): string[] {
+function checkObjects(name: string, { objects, origins }: StagedManifestOrChart): string[] {
   const issues: InputIssue[] = [];
   const tooLargeInline: string[] = [];
   let total = 0;
@@ -141,8 +141,8 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
     } else if (json.length > 10_000 && gzipSync(json).toString('base64').length > MAX_INLINE_LENGTH)
       tooLargeInline.push(path);
     total += json.length + path.length + 32;
-    if (total <= MAX_RENDERED_BYTES) continue;
-    const expected = `at most ${MAX_RENDERED_BYTES / 2 ** 20} MiB in one entry of "resources"`;
+    if (total <= MAX_RENDERED_RESOURCES_BYTES) continue;
+    const expected = `at most ${MAX_RENDERED_RESOURCES_BYTES / 2 ** 20} MiB in one entry of "resources"`;
     throw new InvalidInput(name, [
       ...issues,
       { path, value: `${total} bytes including this object`, expected },
@@ -155,7 +155,7 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
 /** Splits an entry's objects into those that are stored in plain text and those that are stored encrypted. */
 function separateSecrets(
   entry: string,
-  document: StagedDocument,
+  document: StagedManifestOrChart,
 ): Pick<RenderedResourceEntry, 'text' | 'secrets' | 'secretNames'> {
   const { objects, origins } = document;
   const secretNames = objects.flatMap((object, at) =>
@@ -164,7 +164,7 @@ function separateSecrets(
   if (secretNames.length === 0) return { text: stringifyExactJson(document), secretNames };
   const placeholders = objects.map(redactSecretData);
   const positions = [...objects.keys()].filter((at) => placeholders[at] !== undefined);
-  const stored: RenderedDocument = {
+  const stored: RenderedManifestOrChart = {
     ...document,
     objects: objects.map((object, at) => placeholders[at] ?? object),
     sealed: { entry, objects: positions },
@@ -192,7 +192,7 @@ export function withoutSecretValues(spec: ZoneSpec, rendered: readonly RenderedR
  * @param image the image that the border will boot from
  * @throws {InvalidInput} if an object cannot be sent to that border
  */
-export function plannedResources(
+export function initialResourcesForPlan(
   rendered: readonly RenderedResourceEntry[],
   image: { readonly imageId?: string | undefined; readonly release?: string | undefined },
 ): RenderedResources[] {

@@ -21,7 +21,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { noPollerError, TASK_PICKUP_MS, queuesWithWaitingTasks } from '../../connections/pollers.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { directorsOf } from '../../domain/zone/state/witnesses.ts';
+import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 
 const QUERY_TIMEOUT_MS = 20_000;
 
@@ -53,7 +53,10 @@ export async function queryAdoptionPlan(
 }
 
 /** Reads service discovery and how much of it each router has applied. `undefined` if the zone does not respond. */
-export const queryDiscovery = (client: Client, zone: string): Promise<DiscoveryState | undefined> =>
+export const queryServiceDiscoveryState = (
+  client: Client,
+  zone: string,
+): Promise<DiscoveryState | undefined> =>
   runQueryWorkflow<DiscoveryState>(client, 'LookAtDiscovery', { zone });
 
 /** Reads the state of each instance of a service. `undefined` if the zone does not respond. */
@@ -71,7 +74,7 @@ export const queryClusterResources = (client: Client, zone: string): Promise<Clu
 /** Checks the health of each layer of a zone. `undefined` if the zone does not respond. */
 export function queryZoneHealth(client: Client, manifest: ZoneManifest): Promise<ClusterHealth | undefined> {
   const machines = machineNames(manifest).length;
-  const input = { zone: manifest.zone, directors: directorsOf(manifest), machines };
+  const input = { zone: manifest.zone, directors: directorsInZoneManifest(manifest), machines };
   return runQueryWorkflow<ClusterHealth>(
     client,
     'LookAtHealth',

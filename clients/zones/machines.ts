@@ -78,7 +78,7 @@ export async function describeMachineStates(
 }
 
 /** Marks the machines' state as `unknown`, for use when EC2 is unreachable. */
-export const withUnknownState = (machines: readonly ZoneMachine[]): MachineState[] =>
+export const withUnknownMachineState = (machines: readonly ZoneMachine[]): MachineState[] =>
   machines.map((machine) => stateOf(machine, undefined, 'unknown'));
 
 const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise: string): MachineState => ({

@@ -4,11 +4,11 @@ import { basename, join, relative, resolve } from 'node:path';
 import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
-  MAX_RENDERED_BYTES,
+  MAX_RENDERED_RESOURCES_BYTES,
   kubernetesObjectSchema,
   type KubernetesObject,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { decodeManifest, isRecord, parseManifests } from './manifest-text.ts';
+import { decodeKubernetesManifest, isRecord, parseKubernetesManifests } from './manifest-text.ts';
 
 export interface ObjectWithOrigin {
   readonly object: KubernetesObject;
@@ -31,7 +31,7 @@ export async function readKubernetesManifests(path: string, folder: string): Pro
       const expected = `a Kubernetes manifest that can be read: ${cause.message}`;
       throw new InvalidInput(name, [{ path: 'path', value: name, expected }], { cause });
     });
-    const documents = parseManifests(decodeManifest(bytes), name);
+    const documents = parseKubernetesManifests(decodeKubernetesManifest(bytes), name);
     return extractKubernetesObjects(
       documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
     );
@@ -81,12 +81,12 @@ const isFolder = (path: string): Promise<boolean> =>
 
 const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
-const TOO_LARGE = `it is larger than ${MAX_RENDERED_BYTES / 2 ** 20} MiB`;
+const TOO_LARGE = `it is larger than ${MAX_RENDERED_RESOURCES_BYTES / 2 ** 20} MiB`;
 
 async function readBytes(file: string): Promise<Uint8Array> {
   const found = await stat(file);
   if (!found.isFile()) throw new Error('it is not a regular file');
-  if (found.size > MAX_RENDERED_BYTES) throw new Error(TOO_LARGE);
+  if (found.size > MAX_RENDERED_RESOURCES_BYTES) throw new Error(TOO_LARGE);
   return readFile(file);
 }
 
@@ -97,7 +97,7 @@ async function download(url: string): Promise<Uint8Array> {
   let length = 0;
   for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
     length += chunk.length;
-    if (length > MAX_RENDERED_BYTES) throw new Error(TOO_LARGE);
+    if (length > MAX_RENDERED_RESOURCES_BYTES) throw new Error(TOO_LARGE);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

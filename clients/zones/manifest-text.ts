@@ -7,7 +7,7 @@ import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, typ
 import { InvalidInput } from '../../domain/errors.ts';
 import { toNumberOrBigint, parseExactJson } from '../../domain/input/exact-json.ts';
 
-export interface ManifestDocument {
+export interface KubernetesManifestDocument {
   readonly value: unknown;
   /** The line on which the document starts. */
   readonly line: number;
@@ -18,7 +18,7 @@ const MAX_ALIASED_VALUES = 2_000_000;
 const MAX_DEPTH = 500;
 
 /** Decodes a manifest file as UTF-8, or as UTF-16 if it has that byte order mark (as from Windows PowerShell). */
-export function decodeManifest(bytes: Uint8Array): string {
+export function decodeKubernetesManifest(bytes: Uint8Array): string {
   const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
   return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
 }
@@ -28,8 +28,8 @@ export function decodeManifest(bytes: Uint8Array): string {
  *
  * @throws {InvalidInput} naming the file and the line
  */
-export function parseManifests(text: string, file: string): ManifestDocument[] {
-  const documents: ManifestDocument[] = [];
+export function parseKubernetesManifests(text: string, file: string): KubernetesManifestDocument[] {
+  const documents: KubernetesManifestDocument[] = [];
   let line = 1;
   for (const part of text.replaceAll('\r\n', '\n').split(/(?<=\n)(?=---\s)/)) {
     const lineAt = lineCounter(part, line);

@@ -5,7 +5,7 @@ import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
 /** Reads the manifest of a zone, e.g. `zone03`. Returns undefined if the zone never existed. */
-export const readManifest = (
+export const readZoneManifest = (
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
   zone: string,
@@ -18,14 +18,14 @@ export const readManifest = (
  * @param onUnreadable if given, unreadable manifests are reported to it and skipped instead of throwing. Omit it when
  *   using the list to conclude that something is unused or free.
  */
-export async function listManifests(
+export async function listZoneManifests(
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
   onUnreadable?: OnUnreadable,
 ): Promise<ZoneManifest[]> {
   const zones = await listFolders(aws, bucket, 'zones/');
   const manifests = await Promise.all(
-    zones.map((zone) => skipUnreadable(readManifest(aws, bucket, zone), onUnreadable)),
+    zones.map((zone) => skipUnreadable(readZoneManifest(aws, bucket, zone), onUnreadable)),
   );
   return manifests.filter((manifest) => manifest !== undefined);
 }
@@ -36,13 +36,13 @@ export async function listManifests(
  * @param zone name or domain
  * @throws {InvalidInput} if the manifest of this zone is unreadable
  */
-export async function listManifestsFor(
+export async function listManifestsToFindZone(
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
   zone: string,
 ): Promise<ZoneManifest[]> {
   const key = manifestKey(zone.split('.')[0] ?? zone);
-  return listManifests(aws, bucket, (error) => {
+  return listZoneManifests(aws, bucket, (error) => {
     if (error.message.includes(`"${bucket}/${key}"`)) throw error;
   });
 }

@@ -10,7 +10,7 @@ import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import {
   delegatedNameServers,
-  closestServedDomain,
+  closestDomainWithNameServers,
   parentDomain,
   normalizeDnsName,
 } from '../../domain/network/dns.ts';
@@ -18,7 +18,7 @@ import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/err
 import { allPages } from '../../domain/pagination.ts';
 import {
   delegationRecord,
-  delegationSetReference,
+  delegationSetCallerReference,
   zoneNumbersOfAccount,
   parentDomainIssues,
   type DelegationSet,
@@ -57,7 +57,9 @@ async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<Del
     const page = await route53.send(new ListReusableDelegationSetsCommand({ Marker }));
     return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
   });
-  const found = sets.find(({ CallerReference }) => CallerReference === delegationSetReference(accountId));
+  const found = sets.find(
+    ({ CallerReference }) => CallerReference === delegationSetCallerReference(accountId),
+  );
   if (found === undefined) return null;
   return {
     id: found.Id?.split('/').at(-1) ?? '',
@@ -74,7 +76,7 @@ export async function lookUpDelegation(
   const dns = new DnsLookup(settings);
   const signal = AbortSignal.timeout(5_000);
   try {
-    const parent = (await closestServedDomain(dns, parentDomain(domain), signal)) ?? null;
+    const parent = (await closestDomainWithNameServers(dns, parentDomain(domain), signal)) ?? null;
     const actual = parent === null ? [] : await delegatedNameServers(dns, parent, domain, signal);
     return { domain, delegationSet, parent, actual };
   } catch (error) {
@@ -137,7 +139,7 @@ export async function listDelegations(context: ZonewrightContext, aws: Pick<AwsC
       EXIT.refused,
       `Cannot list the NS records: account ${accountId} has no delegation set yet`,
       {
-        expectation: `a first zone, or "aws route53 create-reusable-delegation-set --caller-reference ${delegationSetReference(accountId)}"`,
+        expectation: `a first zone, or "aws route53 create-reusable-delegation-set --caller-reference ${delegationSetCallerReference(accountId)}"`,
       },
     );
   }

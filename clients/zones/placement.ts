@@ -1,6 +1,6 @@
 /** Validates where a zone is placed: its availability zones, instance types and address ranges. */
 import { InvalidInput } from '../../domain/errors.ts';
-import { addressesOf, initialMachines } from '../../domain/zone/layout/layout.ts';
+import { zoneAddressesFromSpec, initialMachines } from '../../domain/zone/layout/layout.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listAvailabilityZones, chooseAvailabilityZones } from '../offers.ts';
@@ -36,10 +36,10 @@ export async function assertPlacementAvailable(
  * @throws {InvalidInput} if one zone's VPC overlaps another zone's VPC or `hosts` range
  */
 export function assertNoCidrOverlap(file: string, spec: ZoneSpec, others: readonly ZoneManifest[]): void {
-  const own = addressesOf(spec).vpcCidr;
+  const own = zoneAddressesFromSpec(spec).vpcCidr;
   const issues = others.flatMap(({ zone, state, spec: other }) => {
     if (state === 'destroyed' || other.zone === spec.zone) return [];
-    const { vpcCidr } = addressesOf(other);
+    const { vpcCidr } = zoneAddressesFromSpec(other);
     return [
       { path: 'network.cidr', value: own, theirs: vpcCidr, whose: zone },
       { path: 'network.cidr', value: own, theirs: other.hosts?.cidr, whose: `the hosts of ${zone}` },

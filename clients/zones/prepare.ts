@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import type { AwsClients } from '../../connections/aws.ts';
 import { borderTemporalEndpoint, type ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
-import { closestServedDomain } from '../../domain/network/dns.ts';
+import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
@@ -13,24 +13,24 @@ import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { verifyAccount } from '../account.ts';
+import { verifyAwsAccount } from '../account.ts';
 import { assertNoUrlCredentialsInZone, withoutChartCredentials } from '../credentials-in-files.ts';
 import { dnsDelegationIssues, findHostedZoneId } from '../delegation.ts';
 import { findVerifiedImage } from '../images/catalog.ts';
 import { prepareBakeRequest, type BakeRequest } from '../images/request-bake.ts';
-import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
+import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
 import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../quotas.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { assertTemporalTlsTrusted } from '../temporal-identity.ts';
 import {
-  plannedResources,
+  initialResourcesForPlan,
   renderInitialResources,
   withoutSecretValues,
   type RenderedResourceEntry,
 } from './initial-resources.ts';
 import { checkZoneDomain } from './naming.ts';
 import { assertPlacementAvailable } from './placement.ts';
-import { withPrivateCharts } from './private-charts.ts';
+import { withDownloadedPrivateCharts } from './private-charts.ts';
 import { readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
 
 /** Placeholder AMI id in a plan whose image is not baked yet. */
@@ -71,7 +71,7 @@ export async function prepareZone(
 ): Promise<PreparedZone> {
   const spec = withoutChartCredentials(read.spec);
   const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: spec.kubernetes.version };
-  const resources = await withPrivateCharts(read.spec.resources ?? [], (sources) =>
+  const resources = await withDownloadedPrivateCharts(read.spec.resources ?? [], (sources) =>
     renderInitialResources(sources, dirname(file), helm),
   );
   const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
@@ -79,7 +79,7 @@ export async function prepareZone(
     checkZoneDomain(context, aws, known.accountId, zoneDomain(spec), file),
     resolveZoneImage(context, aws, read, file, options),
   ]);
-  const planned = plannedResources(resources, { imageId: image.imageId, release });
+  const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);
   return { spec: withoutSecretValues(spec, resources), facts, naming, quotas, resources, ...image };
@@ -140,12 +140,15 @@ export function assertSpecMatchesContext(
 }
 
 type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
-  ImageFacts & {
+  ImageArchAndVersion & {
     /** The zonewright release in the image. Absent if it is the current release or unknown. */
     readonly release?: string | undefined;
   };
 
-const factsIn = ({ architecture, kubernetes }: ImageFacts): ImageFacts => ({ architecture, kubernetes });
+const factsIn = ({ architecture, kubernetes }: ImageArchAndVersion): ImageArchAndVersion => ({
+  architecture,
+  kubernetes,
+});
 
 /** Finds the zone file's image, or the bake that must run first. @throws {InvalidInput} if there is no usable image */
 export async function resolveZoneImage(
@@ -203,7 +206,7 @@ export const planPreparedZone = (
 /** Gathers the plan's facts except the image. @throws {InvalidInput} if the account is not set up for zones */
 async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omit<ZoneFacts, 'imageId'>> {
   const [accountId, hostedZone] = await Promise.all([
-    verifyAccount(aws, context),
+    verifyAwsAccount(aws, context),
     parentZoneOf(context, aws),
   ]);
   return {
@@ -229,7 +232,7 @@ async function parentZoneOf(context: ZonewrightContext, aws: AwsClients): Promis
     if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
     return own;
   }
-  const parent = await closestServedDomain(
+  const parent = await closestDomainWithNameServers(
     new DnsLookup(context.dns),
     domain,
     AbortSignal.timeout(5_000),

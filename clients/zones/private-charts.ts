@@ -5,27 +5,28 @@ import { join } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { hasUrlCredentials } from '../../domain/text/url-credentials.ts';
-import type { ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { InitialResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import { isChartUrl } from '../credentials-in-files.ts';
 
 const TIMEOUT_MS = 120_000;
 
-const isPrivate = ({ chart }: ResourceSource): boolean => isChartUrl(chart) && hasUrlCredentials(chart);
+const isPrivate = ({ chart }: InitialResourceSource): boolean =>
+  isChartUrl(chart) && hasUrlCredentials(chart);
 
 /**
  * Downloads each chart whose URL contains credentials to a temporary file, and calls `use` with the updated sources.
  *
  * @throws {InvalidInput} if a chart cannot be downloaded
  */
-export async function withPrivateCharts<T>(
-  sources: readonly ResourceSource[],
-  use: (sources: readonly ResourceSource[]) => Promise<T>,
+export async function withDownloadedPrivateCharts<T>(
+  sources: readonly InitialResourceSource[],
+  use: (sources: readonly InitialResourceSource[]) => Promise<T>,
 ): Promise<T> {
   if (!sources.some(isPrivate)) return use(sources);
   const folder = await mkdtemp(join(tmpdir(), 'zonewright-charts-'));
   try {
-    const local: ResourceSource[] = [];
+    const local: InitialResourceSource[] = [];
     for (const source of sources)
       local.push(isPrivate(source) ? { ...source, chart: await download(source, folder) } : source);
     return await use(local);
@@ -34,7 +35,7 @@ export async function withPrivateCharts<T>(
   }
 }
 
-async function download({ name, chart = '' }: ResourceSource, folder: string): Promise<string> {
+async function download({ name, chart = '' }: InitialResourceSource, folder: string): Promise<string> {
   const path = join(folder, `${name}.tgz`);
   try {
     const { url, headers } = withBasicAuth(chart);

@@ -9,34 +9,34 @@ import {
 } from '../../domain/zone/state/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
-  findMachineReleases,
+  findZonewrightVersionsOfMachines,
   assertImagesNotOutdated,
-  type MachineRelease,
-  type MachineReleaseLookups,
+  type MachineZonewrightVersion,
+  type MachineVersionSources,
   type Tags,
 } from '../../domain/zone/state/releases.ts';
 
 /** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */
-export function machineReleases(
+export function findMachineReleaseVersions(
   aws: Pick<AwsClients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
   role?: string,
-): Promise<MachineRelease[]> {
-  const sources: MachineReleaseLookups = {
+): Promise<MachineZonewrightVersion[]> {
+  const sources: MachineVersionSources = {
     imageTags: (ids) => describeImageTags(aws, ids),
     text: ({ bucket, key }) => readObjectText(aws, bucket, key),
   };
-  return findMachineReleases(manifest, sources, role);
+  return findZonewrightVersionsOfMachines(manifest, sources, role);
 }
 
 /** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
-export function assertBordersSupport(
+export function assertBordersSupportOperation(
   context: ZonewrightContext,
   manifest: ZoneManifest,
   operation: OperationOnMachine,
 ): Promise<void> {
   return assertBordersCanRunOperation(manifest, operation, () =>
-    withAws(context, (aws) => machineReleases(aws, manifest, 'border')),
+    withAws(context, (aws) => findMachineReleaseVersions(aws, manifest, 'border')),
   );
 }
 

@@ -1,6 +1,6 @@
 /** Starts, reads and stops a zone's watch: the workflow that automatically replaces failed machines. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import {
@@ -9,8 +9,8 @@ import {
   zoneWatchStoreKey,
   zoneWatchStartOptions,
   serializeZoneWatch,
-  type StoredWatch,
-  type WatchStatus,
+  type StoredZoneWatchInput,
+  type ZoneWatchStatus,
   type AutoReplaceRules,
 } from '../../domain/zone/operations/watch.ts';
 import { machineStateText } from '../../domain/zone/state/witnesses.ts';
@@ -20,12 +20,12 @@ import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
 type S3 = Pick<AwsClients, 's3'>;
 
 /** Whether failed machines of a zone are replaced automatically, and by which rules. Unwatched zones have no rules. */
-export type WatchState = { readonly zone: string; readonly watched: boolean } & Partial<
-  Pick<StoredWatch, 'approvedBy' | keyof AutoReplaceRules>
+export type AutoReplaceState = { readonly zone: string; readonly watched: boolean } & Partial<
+  Pick<StoredZoneWatchInput, 'approvedBy' | keyof AutoReplaceRules>
 >;
 
 /** Starts the ZoneWatch workflow, which replaces failed machines. It supersedes a running one, so new rules apply. */
-export async function startZoneWatch(client: Client, aws: S3, watch: StoredWatch): Promise<void> {
+export async function startZoneWatch(client: Client, aws: S3, watch: StoredZoneWatchInput): Promise<void> {
   await writeObjectText(aws, watch.bucket, zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
   await client.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
 }
@@ -34,7 +34,7 @@ export async function startZoneWatch(client: Client, aws: S3, watch: StoredWatch
 export async function stopZoneWatch(
   client: Client,
   aws: S3,
-  { bucket, zone }: Pick<StoredWatch, 'bucket' | 'zone'>,
+  { bucket, zone }: Pick<StoredZoneWatchInput, 'bucket' | 'zone'>,
   reason: string,
 ): Promise<boolean> {
   await deleteObject(aws, bucket, zoneWatchStoreKey(zone));
@@ -48,10 +48,10 @@ export async function stopZoneWatch(
 }
 
 /** Reads the status of a zone's ZoneWatch workflow from its memo. Returns `null` if none is running. */
-export async function readZoneWatchStatus(client: Client, zone: string): Promise<WatchStatus | null> {
+export async function readZoneWatchStatus(client: Client, zone: string): Promise<ZoneWatchStatus | null> {
   try {
     const { status, memo } = await client.workflow.getHandle(zoneWatchWorkflowId(zone)).describe();
-    return status.name === 'RUNNING' ? ((memo?.['watch'] as WatchStatus | undefined) ?? null) : null;
+    return status.name === 'RUNNING' ? ((memo?.['watch'] as ZoneWatchStatus | undefined) ?? null) : null;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return null;
     throw error;
@@ -62,17 +62,17 @@ export const autoReplaceRulesText = ({
   afterMs,
   most,
   approvedBy,
-}: AutoReplaceRules & Pick<StoredWatch, 'approvedBy'>): string =>
+}: AutoReplaceRules & Pick<StoredZoneWatchInput, 'approvedBy'>): string =>
   `a machine that is down for ${formatDuration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
 
 /** Formats the status of a ZoneWatch workflow as lines of text: its rules, and the machines that are down. */
-export const watchStatusLines = (watched: WatchStatus): string[] => [
+export const autoReplaceStatusLines = (watched: ZoneWatchStatus): string[] => [
   autoReplaceRulesText(watched),
   ...watched.off.map(
     (one) =>
       `${one.machine} is ${machineStateText(one)} since ${formatTime(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
   ),
-  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(displayText),
+  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(rewordForDisplay),
 ];
 
 const failureSuffix = (failure: string | undefined): string =>

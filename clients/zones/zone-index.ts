@@ -6,13 +6,13 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { listManifests } from './manifests.ts';
+import { listZoneManifests } from './manifests.ts';
 
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;
 
 /** Returns the lowest unused zone number. @throws {ClientError} if all numbers that this account hosts are in use */
 export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients, 's3'>): Promise<number> {
-  const manifests = await listManifests(aws, context.store.bucket);
+  const manifests = await listZoneManifests(aws, context.store.bucket);
   const taken = manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
   const hosted = zoneNumbersOfAccount(context.environment.zones);
   const free = hosted.find((index) => !taken.includes(zoneName(index)));

@@ -5,12 +5,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ZoneOverview } from '../../clients/overview/zone.ts';
-import { summaryOfRecord, type OperationRecord } from '../../clients/operations/records.ts';
+import { operationSummaryFromRecord, type OperationRecord } from '../../clients/operations/records.ts';
 import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import { listZoneMachines, withUnknownState, type MachineView } from '../../clients/zones/machines.ts';
+import { listZoneMachines, withUnknownMachineState, type MachineView } from '../../clients/zones/machines.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 
@@ -24,7 +24,7 @@ const INSTANCES_BY_NODE: Readonly<Record<string, readonly string[]>> = {
 function exampleZone(): string {
   const manifest = activeZone({ workers: [{ instanceType: 'm6i.large', count: 3 }] });
   const types: Readonly<Record<string, string>> = { border: 't3.small', director: 't3.medium' };
-  const machines = withUnknownState(listZoneMachines(manifest)).map((one, at): MachineView => {
+  const machines = withUnknownMachineState(listZoneMachines(manifest)).map((one, at): MachineView => {
     const instanceId = `i-0${(at + 11).toString(16).repeat(16)}`;
     const instances = (INSTANCES_BY_NODE[one.machine] ?? []).map((instance) => ({
       service: instance.split('@')[0] ?? '',
@@ -63,9 +63,9 @@ function exampleZone(): string {
 
 function exampleTimeline(): string {
   const record = recordOf(RECORDED);
-  const operation = summaryOfRecord(record);
+  const operation = operationSummaryFromRecord(record);
   // The recorded history has the step summaries of an earlier release.
-  const steps = record.steps.map((step) => ({ ...step, summary: displayText(step.summary) }));
+  const steps = record.steps.map((step) => ({ ...step, summary: rewordForDisplay(step.summary) }));
   return drawTimeline({ operation, steps, record }, Date.parse(operation.endedAt ?? ''));
 }
 

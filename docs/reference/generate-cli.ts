@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Help, type Argument, type Option } from 'commander';
 import { format, resolveConfig } from 'prettier';
 import { buildProgram } from '../../clients/cli/program.ts';
-import { exampleLines, type CliCommand } from '../../clients/cli/shared/command.ts';
+import { formatCommandExamples, type CliCommand } from '../../clients/cli/shared/command.ts';
 import { OPERATION_OPTIONS_HEADING } from '../../clients/cli/shared/operation-options.ts';
 import { EXIT } from '../../connections/errors.ts';
 
@@ -80,7 +80,7 @@ function commandSection(command: CliCommand, path: readonly string[]): string[] 
     ...(command.options.some(isOperationOption)
       ? ['Accepts the [operation options](#operation-options).']
       : []),
-    ['```sh', ...exampleLines(command.examples()), '```'].join('\n'),
+    ['```sh', ...formatCommandExamples(command.examples()), '```'].join('\n'),
   ];
 }
 

@@ -1,7 +1,7 @@
 import {
   BORDERS_PREFIX,
   ROUTING_CHANGED_KEY,
-  coordinationPrefix,
+  serviceCoordinationKeyPrefix,
   DEFINITIONS_PREFIX,
   PLACEMENT_GROUPS_PREFIX,
   HTTPS_PREFIX,
@@ -9,9 +9,9 @@ import {
   DNS_RECORDS_PREFIX,
   NODES_PREFIX,
   nodePrefix,
-  nodeRouterKey,
+  nodeRouterReportKey,
   ROUTER_REPORTS_PREFIX,
-  routerKey,
+  routerReportKey,
   SERVICES_PREFIX,
 } from './keys.ts';
 
@@ -42,7 +42,9 @@ export const nodeUser = (node: string, isRouting = false): DiscoveryUser => ({
   name: `node:${node}`,
   grants: [
     { key: nodePrefix(node), permission: 'Readwrite' },
-    ...(isRouting ? [...ROUTING_GRANTS, { key: nodeRouterKey(node), permission: 'Readwrite' } as const] : []),
+    ...(isRouting
+      ? [...ROUTING_GRANTS, { key: nodeRouterReportKey(node), permission: 'Readwrite' } as const]
+      : []),
   ],
 });
 
@@ -52,7 +54,7 @@ const ROUTING_GRANTS: readonly EtcdKeyGrant[] = [
   { key: ROUTING_CHANGED_KEY, permission: 'Read' },
 ];
 
-export const projectorUser = (instanceId: string): DiscoveryUser => ({
+export const routingTableWriterEtcdUser = (instanceId: string): DiscoveryUser => ({
   name: `projector:${instanceId}`,
   grants: [
     ...[MEMBERS_PREFIX, BORDERS_PREFIX, DEFINITIONS_PREFIX, NODES_PREFIX].map(
@@ -74,7 +76,7 @@ export const routerUser = (instanceId: string): DiscoveryUser => ({
   name: `router:${instanceId}`,
   grants: [
     ...ROUTING_GRANTS,
-    { key: routerKey(instanceId), permission: 'Readwrite' },
+    { key: routerReportKey(instanceId), permission: 'Readwrite' },
     // Public certificates are ordered only once all routers can answer the ACME challenge.
     { key: HTTPS_PREFIX, permission: 'Readwrite' },
     { key: ROUTER_REPORTS_PREFIX, permission: 'Read' },
@@ -89,7 +91,7 @@ export const routerUser = (instanceId: string): DiscoveryUser => ({
 export const serviceUser = (service: string, isOverfull = false): DiscoveryUser => ({
   name: `service:${service}`,
   grants: [
-    { key: coordinationPrefix(service), permission: isOverfull ? 'Read' : 'Readwrite' },
+    { key: serviceCoordinationKeyPrefix(service), permission: isOverfull ? 'Read' : 'Readwrite' },
     { key: PLACEMENT_GROUPS_PREFIX, permission: 'Read' },
   ],
 });

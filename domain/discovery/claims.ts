@@ -6,7 +6,7 @@
 import type { RoutingDefinition, ServiceRoute } from './values.ts';
 
 /** The names and ports that a service claims besides its own name. Part of its definition. */
-export interface RoutingClaims {
+export interface ClaimedHostNamesAndPorts {
   /** Either all full host names, or all labels without the zone's domain. */
   readonly publicNames: readonly string[];
   /** TCP port on the borders. */
@@ -58,11 +58,11 @@ const labelOf = (host: string): string => host.split('.')[0] ?? '';
  */
 export function findClaimConflicts(
   service: string,
-  { publicNames, hostPort, workerPort }: RoutingClaims,
-  held: ReadonlyMap<string, RoutingClaims>,
+  { publicNames, hostPort, workerPort }: ClaimedHostNamesAndPorts,
+  held: ReadonlyMap<string, ClaimedHostNamesAndPorts>,
 ): ClaimConflict[] {
   const others = [...held].filter(([other]) => other !== service);
-  const holderOf = (has: (reach: RoutingClaims, other: string) => boolean): string | undefined => {
+  const holderOf = (has: (reach: ClaimedHostNamesAndPorts, other: string) => boolean): string | undefined => {
     const found = others.find(([other, reach]) => has(reach, other));
     return found && `that of service "${found[0]}"`;
   };
@@ -92,9 +92,9 @@ export function findClaimConflicts(
 
 /** A service's claims without those that conflict. */
 export const withoutConflictingClaims = (
-  { publicNames, hostPort, workerPort }: RoutingClaims,
+  { publicNames, hostPort, workerPort }: ClaimedHostNamesAndPorts,
   lost: readonly ClaimConflict[],
-): RoutingClaims => ({
+): ClaimedHostNamesAndPorts => ({
   publicNames: publicNames.filter((name) => !lost.some(({ of, value }) => of === 'name' && value === name)),
   ...(hostPort === undefined || lost.some(({ of }) => of === 'port') ? {} : { hostPort }),
   ...(workerPort === undefined || lost.some(({ of }) => of === 'host_port') ? {} : { workerPort }),

@@ -34,7 +34,7 @@ export function parseHaproxyServers(config: string): ReadonlyMap<string, RoutedS
 }
 
 /** Returns an HAProxy configuration without its `server` lines: the part that only a reload can change. */
-export const withoutServers = (config: string): string =>
+export const withoutHaproxyServerLines = (config: string): string =>
   config
     .split('\n')
     .filter((line) => !SERVER.test(line))

@@ -56,7 +56,7 @@ export function signInRules(services: readonly NamedServiceRoute[]): {
 const UNAVAILABLE = 'nobody can sign in at the moment';
 
 /** The backend for the proxy and the frontend for authenticated requests. Empty if no service requires sign-in. */
-export function signInSections(
+export function haproxySignInSections(
   services: readonly NamedServiceRoute[],
   signIn: RouterSignIn | undefined,
 ): (readonly [head: string, lines: readonly string[]])[] {

@@ -1,7 +1,7 @@
 import { sha256Hex } from '../hash.ts';
 import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
-import { SERVER_CHECK_OPTIONS, withoutServers } from './haproxy-servers.ts';
-import { signInSections } from './haproxy-sign-in.ts';
+import { SERVER_CHECK_OPTIONS, withoutHaproxyServerLines } from './haproxy-servers.ts';
+import { haproxySignInSections } from './haproxy-sign-in.ts';
 import { routedInstanceNumbers } from './layout.ts';
 import type { ServiceRoute, ServiceRoutes } from './values.ts';
 
@@ -37,7 +37,7 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
     section('frontend http', httpFrontendLines(named, { bind, port: httpPort, https })),
     ...metricsFrontend(settings),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
-    ...signInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
+    ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
     ...named.map(([name, view]) => backend(name, view, settings)),
   ].join('\n');
   return [`global\n  description ${configDigest(body, settings)}`, global(settings), body].join('\n');
@@ -48,7 +48,7 @@ export const haproxyConfigDigest = (config: string): string =>
   /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
 
 const configDigest = (body: string, settings: RouterSettings): string =>
-  `zonewright-${sha256Hex(`${global(settings)}\n${withoutServers(body)}`).slice(0, 32)}`;
+  `zonewright-${sha256Hex(`${global(settings)}\n${withoutHaproxyServerLines(body)}`).slice(0, 32)}`;
 
 /**
  * Renders HAProxy's `global` section. A reload cuts no connections: the old process exits when its last connection

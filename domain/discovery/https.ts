@@ -49,7 +49,7 @@ export function publicHostNames(
 }
 
 /** When a certificate is next ordered, in milliseconds since the epoch; 0 if it has no status yet. */
-export const certificateDueAt = ({ renewAt, retryAt }: Partial<PublicCertificate> = {}): number =>
+export const nextCertificateOrderTime = ({ renewAt, retryAt }: Partial<PublicCertificate> = {}): number =>
   Date.parse(retryAt ?? renewAt ?? new Date(0).toISOString());
 
 /**
@@ -57,7 +57,7 @@ export const certificateDueAt = ({ renewAt, retryAt }: Partial<PublicCertificate
  * After a rate limit error, waits until the time in the error, or else six hours.
  * https://letsencrypt.org/docs/rate-limits/
  */
-export function nextOrderAttemptAt(error: string, failures: number, now: number): number {
+export function certificateOrderRetryTime(error: string, failures: number, now: number): number {
   const backoffMs = Math.min(5 * MINUTE * 2 ** (failures - 1), DAY);
   if (!/rateLimited|too many/i.test(error)) return now + backoffMs;
   const [, retryTime = ''] = /retry after (\d{4}-\d{2}-\d{2}[T ]\d{2}:\d{2}:\d{2})/i.exec(error) ?? [];

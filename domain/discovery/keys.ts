@@ -33,11 +33,11 @@ export const ROUTING_CHANGED_KEY = '/projector/changed';
 /** The exclusive `range_end` for a prefix that ends with a slash. */
 export const prefixRangeEnd = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 
-export const memberKey = (node: string): string => `${MEMBERS_PREFIX}${node}`;
+export const discoveryMemberKey = (node: string): string => `${MEMBERS_PREFIX}${node}`;
 export const borderKey = (instanceId: string): string => `${BORDERS_PREFIX}${instanceId}`;
-export const definitionKey = (service: string): string => `${DEFINITIONS_PREFIX}${service}`;
-export const routerKey = (instanceId: string): string => `${ROUTER_REPORTS_PREFIX}${instanceId}`;
-export const nodeRouterKey = (node: string): string => `${NODE_ROUTER_REPORTS_PREFIX}${node}`;
+export const routingDefinitionKey = (service: string): string => `${DEFINITIONS_PREFIX}${service}`;
+export const routerReportKey = (instanceId: string): string => `${ROUTER_REPORTS_PREFIX}${instanceId}`;
+export const nodeRouterReportKey = (node: string): string => `${NODE_ROUTER_REPORTS_PREFIX}${node}`;
 export const overQuotaKey = (service: string): string => `${OVER_QUOTA_PREFIX}${service}`;
 export const staleRoutesKey = (service: string): string => `${STALE_ROUTES_PREFIX}${service}`;
 export const nodePrefix = (node: string): string => `${NODES_PREFIX}${node}/`;
@@ -48,7 +48,7 @@ export const nodePrefix = (node: string): string => `${NODES_PREFIX}${node}/`;
 export const agentLivenessKey = (node: string): string => `${nodePrefix(node)}agent`;
 export const instanceRegistrationKey = (node: string, service: string, number: number): string =>
   `${nodePrefix(node)}${service}/${number}`;
-export const coordinationPrefix = (service: string): string => `${COORDINATION}${service}/`;
+export const serviceCoordinationKeyPrefix = (service: string): string => `${COORDINATION}${service}/`;
 export const servicePrefix = (service: string): string => `${SERVICES_PREFIX}${service}/`;
 
 /** Matches a service name: a DNS label short enough for pod names, which append a number and a generation. */

@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import { cidrContains, parseAddress, parseCidr } from '../network/cidr.ts';
 import { newerFormatIssue } from '../store/formats.ts';
-import { findClaimConflicts, withoutConflictingClaims, type RoutingClaims } from './claims.ts';
+import { findClaimConflicts, withoutConflictingClaims, type ClaimedHostNamesAndPorts } from './claims.ts';
 import { DEFINITIONS_PREFIX, MEMBERS_PREFIX, parseNodeKey, SERVICE_NAME } from './keys.ts';
 import {
   definitionSchema,
@@ -33,15 +33,15 @@ export interface RoutingProjection {
  *
  * @param current the current routing table; a contested name or port stays with the service that has it
  */
-export function projectRegistrations(
+export function buildRoutesFromRegistrations(
   presence: readonly EtcdEntry[],
   members: readonly EtcdEntry[],
   definitions: readonly EtcdEntry[],
   current: ServiceRoutes,
 ): RoutingProjection {
   const problems: SkippedKey[] = [];
-  const nodes = parseEntries(members, MEMBERS_PREFIX, memberSchema, problems);
-  const defined = parseEntries(definitions, DEFINITIONS_PREFIX, definitionSchema, problems, SERVICE_NAME);
+  const nodes = parseEtcdEntries(members, MEMBERS_PREFIX, memberSchema, problems);
+  const defined = parseEtcdEntries(definitions, DEFINITIONS_PREFIX, definitionSchema, problems, SERVICE_NAME);
   const hosts = new Map<string, Map<number, Claim>>([...defined.keys()].map((name) => [name, new Map()]));
   const live = new Set<string>();
   for (const entry of presence) {
@@ -137,7 +137,7 @@ function addressProblem(address: string, podCidr: string): string | undefined {
 
 function viewOf(
   { scheme, signIn }: RoutingDefinition,
-  { publicNames, hostPort }: RoutingClaims = { publicNames: [] },
+  { publicNames, hostPort }: ClaimedHostNamesAndPorts = { publicNames: [] },
   claims: ReadonlyMap<number, Claim> = new Map(),
 ): ServiceRoute {
   const hosts = Object.fromEntries([...claims].map(([number, { address }]) => [number, address]));
@@ -151,7 +151,7 @@ function viewOf(
 }
 
 /** Parses entries into a map by the last segment of their keys, in key order. Adds unreadable ones to `problems`. */
-export function parseEntries<S extends z.ZodType>(
+export function parseEtcdEntries<S extends z.ZodType>(
   entries: readonly EtcdEntry[],
   prefix: string,
   schema: S,
@@ -190,8 +190,8 @@ function assignClaims(
   unread: ReadonlySet<string>,
   current: ServiceRoutes,
   problems: SkippedKey[],
-): ReadonlyMap<string, RoutingClaims> {
-  const held = new Map<string, RoutingClaims>();
+): ReadonlyMap<string, ClaimedHostNamesAndPorts> {
+  const held = new Map<string, ClaimedHostNamesAndPorts>();
   for (const name of [...unread, ...defined.keys()]) {
     const { names = [], hostPort } = current.get(name) ?? {};
     const wanted = defined.get(name) ?? { publicNames: names, hostPort };

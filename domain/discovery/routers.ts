@@ -1,8 +1,8 @@
 import { overQuotaText } from './quota.ts';
-import { LEASE_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
+import { DISCOVERY_LEASE_TTL_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
 
 /** The maximum time that an HAProxy reload is expected to take. */
-export const RELOAD_MS = 10_000;
+export const MAX_HAPROXY_RELOAD_MS = 10_000;
 
 export interface LaggingRouters {
   readonly waiting: readonly { readonly router: string; readonly why: string }[];
@@ -27,7 +27,7 @@ export function laggingRouters(
   const all = Object.entries(reports);
   if (all.length === 0)
     return { waiting: [{ router: '', why: 'the zone has no HAProxy router' }], silent: [] };
-  const isGivenUp = asked.waitedMs > LEASE_SECONDS * 1_000 + RELOAD_MS;
+  const isGivenUp = asked.waitedMs > DISCOVERY_LEASE_TTL_SECONDS * 1_000 + MAX_HAPROXY_RELOAD_MS;
   const silent = all.filter(([, report]) => report === null).map(([router]) => router);
   const unheard = isGivenUp ? [] : silent.map((router) => ({ router, why: `"${router}" is not reporting` }));
   const slow = all.flatMap(([router, report]) => {

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { SERVICE_NAME } from './keys.ts';
 
 /** The TTL of registrations and router reports. */
-export const LEASE_SECONDS = 60;
+export const DISCOVERY_LEASE_TTL_SECONDS = 60;
 
 /** The labels, port name, readiness gate and annotation that node agents read from service pods. */
 export const SERVICE_LABEL = 'zonewright.dev/service';

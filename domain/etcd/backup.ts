@@ -60,7 +60,7 @@ export type BackupStartRecord = z.output<typeof backupStartRecordSchema>;
 
 /** etcd's hash of all keys up to a revision. It changes with the compaction revision. */
 const stateHash = z.object({ hash: z.string(), compactRevision: z.string() });
-export type StateHash = z.output<typeof stateHash>;
+export type EtcdStateHash = z.output<typeof stateHash>;
 
 /** The state of the source etcd at the time of the snapshot, and the S3 object's metadata. */
 export const snapshotRecordSchema = z.object({

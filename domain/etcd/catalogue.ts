@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { readStored, skipUnreadable } from '../store/formats.ts';
+import { parseStoredJsonText, skipUnreadable } from '../store/formats.ts';
 import {
   backupStartRecordSchema,
   backupFolder,
@@ -137,7 +137,7 @@ async function readDocument<S extends z.ZodType>(
   const object = await store.read(key);
   // The object was deleted after it was listed.
   if (object === undefined) return undefined;
-  return readStored(schema, object.text, `"${key}"`);
+  return parseStoredJsonText(schema, object.text, `"${key}"`);
 }
 
 function stateOf(

@@ -1,4 +1,4 @@
-import type { ProofCheck, ProofRecord, SnapshotRecord, StateHash } from './backup.ts';
+import type { ProofCheck, ProofRecord, SnapshotRecord, EtcdStateHash } from './backup.ts';
 
 /**
  * The state of a scratch etcd after the snapshot was restored into it. `because` explains a value that is unavailable.
@@ -7,7 +7,7 @@ export interface RestoredState {
   readonly revision: string;
   readonly nonce: { readonly value: string; readonly revision: string } | undefined;
   readonly keys: string | { readonly because: string };
-  readonly hash: StateHash | { readonly because: string };
+  readonly hash: EtcdStateHash | { readonly because: string };
 }
 
 /** The results of a proof's stages. Each stage runs only if the previous one succeeded. */
@@ -20,7 +20,7 @@ export interface ProofEvidence {
 }
 
 /** Compares a snapshot's record with the results of restoring it. */
-export function proofChecks(
+export function checkRestoredSnapshot(
   record: SnapshotRecord,
   { object, refused, restored }: ProofEvidence,
 ): ProofCheck[] {
@@ -73,7 +73,7 @@ function revisionCheck(revision: string, atLeast: string, atMost: string): Proof
 /** Compares the restored etcd's key hash with the source's. They are comparable only at the same compaction revision. */
 function hashCheck({ hash: wanted, revision }: SnapshotRecord, hash: RestoredState['hash']): ProofCheck {
   if ('because' in hash) return uncompared('HashKV', hash.because);
-  const compactedTo = (of: StateHash) => `at revision ${revision}, compacted to ${of.compactRevision}`;
+  const compactedTo = (of: EtcdStateHash) => `at revision ${revision}, compacted to ${of.compactRevision}`;
   return hash.compactRevision === wanted.compactRevision
     ? compared(`HashKV ${compactedTo(hash)}`, hash.hash, wanted.hash)
     : uncompared('HashKV', `it is ${compactedTo(hash)}, the source's ${compactedTo(wanted)}`);

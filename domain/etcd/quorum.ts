@@ -48,7 +48,7 @@ export interface QuorumProjection {
 export const MAX_VOTERS = 7;
 
 /** Computes the effect of a membership change on quorum, without contacting etcd. */
-export function projectMembershipChange(
+export function predictQuorumAfterChange(
   members: readonly EtcdMember[],
   change: MembershipChange,
 ): QuorumProjection {
@@ -196,7 +196,7 @@ const memberLabel = ({ id, name, peerUrls }: EtcdMember): string =>
  * Why quorum would be lost while a member is temporarily down; `undefined` if it would not. A single voter is allowed
  * to go down, and the cluster is unavailable until it returns.
  */
-export function quorumLossWhileDown(members: readonly EtcdMember[], id: string): string | undefined {
+export function whyMemberOutageLosesQuorum(members: readonly EtcdMember[], id: string): string | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const away = voters.find((member) => member.id === id);
   if (away === undefined || voters.length === 1) return undefined;

@@ -6,14 +6,14 @@
  */
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
-import { readStored } from '../store/formats.ts';
+import { parseStoredJsonText } from '../store/formats.ts';
 import { backupsPrefix } from './backup.ts';
 import type { BackupStore } from './catalogue.ts';
 import { retentionSchema, type Retention } from './retention.ts';
 
 const pinSchema = z.object({ actor: z.string(), reason: z.string(), at: z.iso.datetime() });
 /** Who pinned a backup, and why. */
-export type Pin = z.output<typeof pinSchema>;
+export type BackupPin = z.output<typeof pinSchema>;
 
 export const retentionRecordSchema = z.object({
   format: z.literal(1),
@@ -35,7 +35,7 @@ export async function readRetention(store: BackupStore, zone: string): Promise<R
 async function readWithEtag(store: BackupStore, zone: string) {
   const key = retentionKey(zone);
   const object = await store.read(key);
-  const record = readStored(retentionRecordSchema, object?.text ?? '{}', `"${key}"`);
+  const record = parseStoredJsonText(retentionRecordSchema, object?.text ?? '{}', `"${key}"`);
   return { key, record, etag: object?.etag };
 }
 
@@ -44,7 +44,7 @@ async function readWithEtag(store: BackupStore, zone: string) {
  *
  * @param change returns its argument if there is nothing to change
  */
-export async function changeRetention(
+export async function updateRetentionRecord(
   store: BackupStore,
   zone: string,
   change: (record: RetentionRecord) => RetentionRecord | Promise<RetentionRecord>,
@@ -66,13 +66,13 @@ export const withRetentionRules = (record: RetentionRecord, rules: Partial<Reten
  *
  * @throws {ZonewrightError} `Conflict` if the backup is being removed
  */
-export function withPin(record: RetentionRecord, backup: string, pin: Pin): RetentionRecord {
+export function withBackupPinned(record: RetentionRecord, backup: string, pin: BackupPin): RetentionRecord {
   if (record.removing.includes(backup))
     throw new ZonewrightError('Conflict', `Cannot pin backup "${backup}": it is being removed`);
   return { ...record, pins: { ...record.pins, [backup]: pin } };
 }
 
-export function withoutPin(record: RetentionRecord, backup: string): RetentionRecord {
+export function withBackupUnpinned(record: RetentionRecord, backup: string): RetentionRecord {
   if (record.pins[backup] === undefined) return record;
   const { [backup]: _, ...pins } = record.pins;
   return { ...record, pins };

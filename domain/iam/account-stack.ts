@@ -7,7 +7,7 @@ import { workerRoleName } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
 import { IAM_POLICY_NAMES, WORKER_ROLES } from '../aws/worker-roles.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
-import { managedPolicies, type IamPolicyArnParams } from './worker-policies.ts';
+import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
 
 /** The CloudFormation stack's name. An account has only one such stack, because IAM names are global across regions. */
 export const STACK_NAME = 'zonewright';
@@ -16,7 +16,7 @@ export const STACK_NAME = 'zonewright';
 export const RETAINED_RESOURCES = ['Store', 'SealingKey', 'Domain'] as const;
 export type RetainedResource = (typeof RETAINED_RESOURCES)[number];
 
-export interface AccountSpec extends IamPolicyArnParams {
+export interface AccountSpec extends PolicyAccountContext {
   /** The environment's domain. */
   readonly domain: string;
   /** Resources that already exist outside the stack. The template leaves them out. */

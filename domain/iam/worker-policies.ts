@@ -22,7 +22,7 @@ export interface Policy {
   readonly Statement: readonly PolicyStatement[];
 }
 
-export function workerPolicy(host: IamPolicyName, place: IamPolicyArnParams): Policy {
+export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): Policy {
   const actions = kinds
     .filter((kind) => hostOf(kind) === host)
     .flatMap((kind): readonly string[] => resources[kind].actions);
@@ -54,7 +54,7 @@ const MANAGED_POLICY_LIMIT = 6_144;
  * Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so
  * on.
  */
-export function managedPolicies(host: IamPolicyName, place: IamPolicyArnParams): Record<string, Policy> {
+export function managedPolicies(host: IamPolicyName, place: PolicyAccountContext): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
   for (const statement of Statement) {
@@ -74,7 +74,7 @@ const hostOf = (kind: Kind): IamPolicyName | undefined => {
 };
 
 /** Denies all machines, whatever their role, permission to overwrite a zone's CAs, lock document or manifest. */
-const machineDenyStatement = ({ region, bucket }: IamPolicyArnParams): PolicyStatement => ({
+const machineDenyStatement = ({ region, bucket }: PolicyAccountContext): PolicyStatement => ({
   Effect: 'Deny',
   Action: ['s3:PutObject'],
   Resource: ['pki/*', 'fence.json', 'manifest.json'].map(
@@ -82,7 +82,7 @@ const machineDenyStatement = ({ region, bucket }: IamPolicyArnParams): PolicySta
   ),
 });
 
-const tagsAtCreation = (place: IamPolicyArnParams): PolicyStatement => ({
+const tagsAtCreation = (place: PolicyAccountContext): PolicyStatement => ({
   Effect: 'Allow',
   Action: ['ec2:CreateTags'],
   ...EC2_RESOURCES(place),
@@ -128,7 +128,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
 };
 
 /** The region, account and zone store that a policy is for. */
-export interface IamPolicyArnParams {
+export interface PolicyAccountContext {
   readonly region: string;
   readonly accountId: string;
   readonly bucket: string;
@@ -141,14 +141,14 @@ export interface PolicyResourceScope {
 
 type Rule = readonly [
   actions: RegExp,
-  reach: (place: IamPolicyArnParams, host: IamPolicyName) => PolicyResourceScope,
+  reach: (place: PolicyAccountContext, host: IamPolicyName) => PolicyResourceScope,
 ];
 
-const arn = (service: string, path: string) => (place: IamPolicyArnParams) =>
+const arn = (service: string, path: string) => (place: PolicyAccountContext) =>
   `arn:${partitionOf(place.region)}:${service}:${path.replace('REGION', place.region).replace('ACCOUNT', place.accountId)}`;
 const to =
-  (...names: readonly ((place: IamPolicyArnParams) => string)[]) =>
-  (place: IamPolicyArnParams): PolicyResourceScope => ({ Resource: names.map((name) => name(place)) });
+  (...names: readonly ((place: PolicyAccountContext) => string)[]) =>
+  (place: PolicyAccountContext): PolicyResourceScope => ({ Resource: names.map((name) => name(place)) });
 /** The scope `Resource: *`, for actions that do not support resource-level permissions. */
 const ANYWHERE = (): PolicyResourceScope => ({ Resource: ['*'] });
 
@@ -161,7 +161,10 @@ const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn(
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
 const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
 
-const below = ({ region, bucket }: IamPolicyArnParams, folders: readonly string[]): PolicyResourceScope => ({
+const below = (
+  { region, bucket }: PolicyAccountContext,
+  folders: readonly string[],
+): PolicyResourceScope => ({
   Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
 });
 
@@ -241,7 +244,11 @@ const RULES: readonly Rule[] = [
   ],
 ];
 
-function scopeOfAction(action: string, host: IamPolicyName, place: IamPolicyArnParams): PolicyResourceScope {
+function scopeOfAction(
+  action: string,
+  host: IamPolicyName,
+  place: PolicyAccountContext,
+): PolicyResourceScope {
   const [, scope] = RULES.find(([actions]) => actions.test(action)) ?? [];
   if (scope === undefined) throw new Error(`No policy rule defines the resources for the action "${action}"`);
   return scope(place, host);

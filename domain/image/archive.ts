@@ -26,14 +26,14 @@ export const compareEntriesByPath = (a: ArchiveEntry, b: ArchiveEntry): number =
 const modeText = (mode: number): string => (mode === 0 ? 'none' : mode.toString(8).padStart(4, '0'));
 
 /** The text whose SHA-256 is the archive's digest: a line per entry, in order of path. */
-export function canonicalListing(entries: readonly ArchiveEntry[]): string {
+export function canonicalArchiveListing(entries: readonly ArchiveEntry[]): string {
   const lines = [...entries]
     .sort(compareEntriesByPath)
     .map(({ path, mode, sha256 }) => `${modeText(mode)} ${sha256} ${path}\n`);
   return `zonewright-archive ${ARCHIVE_FORMAT}\n${lines.join('')}`;
 }
 
-export const recipeKey = (digest: string): string => `recipes/${digest}.tar.gz`;
+export const recipeArchiveKey = (digest: string): string => `recipes/${digest}.tar.gz`;
 
 /**
  * The zone store prefix that an image build writes to. Each attempt has a subfolder, by default named after its

@@ -45,4 +45,4 @@ function asExpression(pattern: string): string {
 }
 
 /** True if a file that a recipe puts at this path still exists on a machine booted from the image. */
-export const survivesBake = (path: string): boolean => !REMOVED.test(path);
+export const pathSurvivesImageCleanup = (path: string): boolean => !REMOVED.test(path);

@@ -20,7 +20,7 @@ const NEVER_OFF = new Set(['health', 'strategy', 'rootVolume', 'etcdVolume', 'so
 const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();
 
 /** Remembers how a value of a list or map was written, for messages: `1.50`, `0x1F`, `~`. */
-export function keepSourceText(holder: object, key: PropertyKey, source: string): void {
+export function rememberYamlSourceText(holder: object, key: PropertyKey, source: string): void {
   sourceTexts.set(holder, (sourceTexts.get(holder) ?? new Map<PropertyKey, string>()).set(key, source));
 }
 
@@ -77,7 +77,7 @@ export const isZoneNumberSchema = (schema: Schema): boolean =>
 /** The value of a map's key, or `undefined` where an empty section or `false` means the same as leaving the key out. */
 export function coerceField(schemas: readonly Schema[], key: string, value: unknown): unknown {
   if (value === null) return emptySectionValue(schemas);
-  const isOff = (value === false || value === 'false') && acceptsFalseAsOmitted(schemas, key);
+  const isOff = (value === false || value === 'false') && treatsFalseAsOmitted(schemas, key);
   return isOff && parsedBy(schemas, value) === undefined ? undefined : value;
 }
 
@@ -91,7 +91,7 @@ export function emptySectionValue(schemas: readonly Schema[]): unknown {
 }
 
 /** True for an optional feature that is disabled by default, so that `false` means the same as omitting it. */
-export function acceptsFalseAsOmitted(schemas: readonly Schema[], key: string): boolean {
+export function treatsFalseAsOmitted(schemas: readonly Schema[], key: string): boolean {
   if (NEVER_OFF.has(key) || !expects(schemas, 'object', 'record', 'literal')) return false;
   const absent = whenLeftOut(schemas);
   return absent !== undefined && absent.data === undefined;

@@ -22,7 +22,7 @@ const UNCOUNTED = new Set<string | null>(['scalar', 'space', 'doc-mode']);
 /** Lexemes that stand for no character of the text. */
 const MARKERS = new Set([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END]);
 
-export function lexemesWithinLimits(text: string, refuse: Refuse): string[] {
+export function tokenizeYamlWithinLimits(text: string, refuse: Refuse): string[] {
   const lexemes: string[] = [];
   const outline = new Outline(refuse);
   let tokens = 0;

@@ -19,8 +19,8 @@ import { InvalidInput, type InputIssue } from '../errors.ts';
 import { invisibleCharacterIn } from '../text/spelling.ts';
 import { childSchemas } from './known-keys.ts';
 import { USER_INPUT_LIMITS, RESERVED_KEY_MESSAGE, LIMIT_MESSAGES } from './limits.ts';
-import { coerceField, keepSourceText, coerceScalar } from './written-forms.ts';
-import { lexemesWithinLimits, type ExpandedNodeSize } from './yaml-limits.ts';
+import { coerceField, rememberYamlSourceText, coerceScalar } from './written-forms.ts';
+import { tokenizeYamlWithinLimits, type ExpandedNodeSize } from './yaml-limits.ts';
 
 type Schema = z.core.$ZodType;
 
@@ -102,7 +102,9 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
   const parser = new Parser();
   const tokens: CST.Token[] = [];
   let errors = 0;
-  const lexemes = lexemesWithinLimits(text, (limit, at) => refuse([{ at, expected: LIMIT_MESSAGES[limit] }]));
+  const lexemes = tokenizeYamlWithinLimits(text, (limit, at) =>
+    refuse([{ at, expected: LIMIT_MESSAGES[limit] }]),
+  );
   for (const lexeme of lexemes) {
     const at = parser.offset;
     for (const token of parser.next(lexeme)) {
@@ -195,7 +197,8 @@ class Tree {
   #keepSource(holder: object, key: PropertyKey, value: unknown, written: unknown): void {
     const node = this.#resolved(written);
     if (!isScalar(node) || node.source === undefined || typeof value === 'string') return;
-    if (value === null || JSON.stringify(value) !== node.source) keepSourceText(holder, key, node.source);
+    if (value === null || JSON.stringify(value) !== node.source)
+      rememberYamlSourceText(holder, key, node.source);
   }
 
   #resolved(node: unknown): unknown {

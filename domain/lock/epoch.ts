@@ -50,7 +50,7 @@ export function staleEpochReason(
  *
  * @param own the id of the namespace that writes the state
  */
-export const owningNamespace = (
+export const temporalNamespaceOwningZone = (
   before: { readonly epoch: number; readonly namespace?: string | undefined },
   then: { readonly epoch: number },
   own: string,

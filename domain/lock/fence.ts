@@ -36,13 +36,13 @@ export type Fence = z.output<typeof leaseSchema> & {
 export type Lease = Fence | { readonly none: string };
 
 /** Returns the zone store key of a zone's lock document, which holds both the fencing token and the lock's holders. */
-export const fenceKey = (zone: string): string => `zones/${zone}/fence.json`;
+export const zoneLockDocumentKey = (zone: string): string => `zones/${zone}/fence.json`;
 
 /**
  * Returns the zone whose lock is required to change the object with this zone store key, or `undefined` if none is.
  * Backups need no lock.
  */
-export const zoneOfKey = (key: string): string | undefined =>
+export const zoneToLockForStoreKey = (key: string): string | undefined =>
   /(?:^|\/)zones\/([^/]+)\/(?!backups\/)/.exec(key)?.[1];
 
 /** Whether a zone store key is for service state, which an operation can write while holding only a service lock. */

@@ -149,7 +149,10 @@ export const agentSettingsFor = (
   );
 
 /** Returns the users that a machine's agents need in the service discovery etcd, keyed by certificate id. */
-export const discoveryUsers = (host: AgentMachine, agents: Agents): Readonly<Record<string, DiscoveryUser>> =>
+export const discoveryEtcdUsersForMachine = (
+  host: AgentMachine,
+  agents: Agents,
+): Readonly<Record<string, DiscoveryUser>> =>
   Object.fromEntries(
     agentsForRole(host.role, agents).flatMap(([, { certificates = {} }]) =>
       Object.entries(certificates).flatMap(([id, certificate]) => {
@@ -160,5 +163,5 @@ export const discoveryUsers = (host: AgentMachine, agents: Agents): Readonly<Rec
   );
 
 /** The `ExecStart=` line for an agent that is a Node.js program. */
-export const nodeExecStart = (agent: string): string =>
+export const nodeJsAgentExecStartLine = (agent: string): string =>
   `ExecStart=/usr/local/bin/node /usr/local/lib/zonewright/agents/${agent}.mjs`;

@@ -1,5 +1,5 @@
 /** The agent that manages the keys and certificates of services on a worker node: `agents/credentials.ts`. */
-import { type Agent, nodeExecStart } from './agent.ts';
+import { type Agent, nodeJsAgentExecStartLine } from './agent.ts';
 
 export const credentialsAgent = {
   on: ['worker'],
@@ -14,7 +14,7 @@ export const credentialsAgent = {
       'EnvironmentFile=-/etc/environment',
       'EnvironmentFile=/etc/zonewright/node.env',
       'Environment=NODE_OPTIONS=--max-old-space-size=96',
-      nodeExecStart('credentials'),
+      nodeJsAgentExecStartLine('credentials'),
       'Restart=always',
       'RestartSec=1',
     ],

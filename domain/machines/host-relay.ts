@@ -2,7 +2,7 @@
  * The border agent that gives hosts without AWS credentials access to their zone store prefix: `agents/host-relay.ts`.
  */
 import { z } from 'zod';
-import { type Agent, nodeExecStart } from './agent.ts';
+import { type Agent, nodeJsAgentExecStartLine } from './agent.ts';
 
 export const HOST_RELAY_ADDRESS = { name: 'border.zone.local', port: 7444 };
 /**
@@ -31,7 +31,7 @@ export const externalHostRelayAgent = {
       'NoNewPrivileges=yes',
       'EnvironmentFile=-/etc/environment',
       'Environment=NODE_OPTIONS=--max-old-space-size=96',
-      nodeExecStart('host-relay'),
+      nodeJsAgentExecStartLine('host-relay'),
       'Restart=always',
       'RestartSec=2',
     ],

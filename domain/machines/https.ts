@@ -1,6 +1,6 @@
 /** The border agent that orders ACME certificates for public DNS names: `agents/https.ts`. */
 import { z } from 'zod';
-import { type Agent, type AgentSettings, nodeExecStart } from './agent.ts';
+import { type Agent, type AgentSettings, nodeJsAgentExecStartLine } from './agent.ts';
 
 const settings = z.strictObject({
   contact: z.string(),
@@ -43,7 +43,7 @@ export const httpsAgent = {
       'EnvironmentFile=-/etc/environment',
       'EnvironmentFile=/etc/zonewright/node.env',
       'Environment=NODE_OPTIONS=--max-old-space-size=96',
-      nodeExecStart('https'),
+      nodeJsAgentExecStartLine('https'),
       'Restart=always',
       'RestartSec=5',
     ],

@@ -47,7 +47,8 @@ export const RENEWAL_OVERDUE_METRIC = 'zonewright_certificate_late_timestamp_sec
 /**
  * Returns when a renewal counts as late: halfway between its due time and the certificate's expiry, in milliseconds.
  */
-export const renewalOverdueAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
+export const certificateRenewalOverdueTime = (renewAt: number, endsAt: number): number =>
+  (renewAt + endsAt) / 2;
 
 /** The built-in Kubernetes group that can read only metrics and health endpoints. */
 const READERS = 'system:monitoring';

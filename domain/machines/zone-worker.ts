@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { ROOT_USER } from '../discovery/access.ts';
 import { zoneQueue } from '../queues.ts';
-import { type Agent, type AgentMachine, type AgentSettings, nodeExecStart } from './agent.ts';
+import { type Agent, type AgentMachine, type AgentSettings, nodeJsAgentExecStartLine } from './agent.ts';
 
 /** The Kubernetes group of the border's Temporal worker. The first director binds it to `cluster-admin`. */
 export const OPERATORS_GROUP = 'zonewright:operators';
@@ -45,7 +45,7 @@ export const zoneWorker = {
       'EnvironmentFile=-/etc/environment',
       '# A backup makes much that is soon forgotten; the less room there is for that, the less memory it takes.',
       'Environment=NODE_OPTIONS=--max-semi-space-size=4',
-      nodeExecStart('zone-worker'),
+      nodeJsAgentExecStartLine('zone-worker'),
       '# Where backups are restored to prove them; nobody else may look into it.',
       'CacheDirectory=zonewright-worker',
       'CacheDirectoryMode=0700',

@@ -57,7 +57,7 @@ export const cidrContains = (outer: Cidr, inner: Cidr): boolean =>
  *
  * @throws {RangeError} if the range has no such subnet
  */
-export function subnetOf(range: Cidr, bits: number, index: number): Cidr {
+export function nthSubnetOfCidr(range: Cidr, bits: number, index: number): Cidr {
   const prefix = range.prefix + bits;
   if (bits < 0 || prefix > 32 || !Number.isInteger(index) || index < 0 || index >= 2 ** bits) {
     throw new RangeError(`Cannot take subnet ${index} of size /${prefix} from "${formatCidr(range)}"`);
@@ -70,7 +70,7 @@ export function subnetOf(range: Cidr, bits: number, index: number): Cidr {
  *
  * @throws {RangeError} if the range has no such address
  */
-export function addressOf(range: Cidr, index: number): number {
+export function nthAddressInCidr(range: Cidr, index: number): number {
   if (!Number.isInteger(index) || index < 0 || index >= cidrSize(range)) {
     throw new RangeError(`Cannot take address ${index} of "${formatCidr(range)}"`);
   }

@@ -57,7 +57,7 @@ export interface ServedDomain {
 }
 
 /** The domain or its closest ancestor that has working name servers; `undefined` if there is none. */
-export async function closestServedDomain(
+export async function closestDomainWithNameServers(
   dns: Dns,
   domain: string,
   signal: AbortSignal,

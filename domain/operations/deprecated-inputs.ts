@@ -2,7 +2,7 @@
 import { retentionSchema } from '../etcd/retention.ts';
 import { parse } from '../input/parse.ts';
 import { withoutUnrunnableServices } from '../services/spec/deprecated.ts';
-import { servicesSchema, servicesText } from '../services/spec/spec.ts';
+import { servicesSchema, serializeServicesSpec } from '../services/spec/spec.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -23,25 +23,25 @@ export const deprecatedBackupFields = {
  *
  * @throws {InvalidInput} if they are not valid
  */
-export function inlineServices(
+export function extractInlineServicesSpec(
   input: unknown,
 ): { readonly digest: string; readonly text: string } | undefined {
   if (!isFields(input) || !isFields(input['services'])) return undefined;
   const services = withoutUnrunnableServices(input['services']);
-  return servicesText(parse(servicesSchema, services, 'the services in the input of ApplyServices'));
+  return serializeServicesSpec(parse(servicesSchema, services, 'the services in the input of ApplyServices'));
 }
 
 /**
  * Translates an input to the current fields, before it is parsed. A current input is returned unchanged.
  *
- * @throws {InvalidInput} as `inlineServices` does
+ * @throws {InvalidInput} as `extractInlineServicesSpec` does
  */
 export function migrateDeprecatedInput(workflowType: string, input: unknown): unknown {
   if (!isFields(input)) return input;
   // Drop `under`, which named another operation whose zone lock to share. Every operation now takes its own lock.
   const { under: _under, ...fields } = input;
   if (workflowType === 'BakeAmi') return { ...fields, content: currentBakeContent(fields['content']) };
-  const inline = workflowType === 'ApplyServices' ? inlineServices(input) : undefined;
+  const inline = workflowType === 'ApplyServices' ? extractInlineServicesSpec(input) : undefined;
   return inline === undefined ? fields : { ...fields, services: inline.digest };
 }
 

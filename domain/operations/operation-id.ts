@@ -16,11 +16,11 @@ interface FirstRun {
 }
 
 /** The id of the first run in a continue-as-new chain. */
-export const firstRunOf = ({ runId, raw }: WorkflowRunInfo): string =>
+export const firstRunIdOf = ({ runId, raw }: WorkflowRunInfo): string =>
   raw.firstRunId || raw.workflowExecutionInfo?.firstRunId || runId;
 
 /** The id of the operation that a run belongs to: `roll-zone03-web.c2ca84dc`. */
 export const operationIdOfRun = (run: WorkflowRunInfo): string =>
-  operationIdOf(run.workflowId, firstRunOf(run));
+  operationIdOf(run.workflowId, firstRunIdOf(run));
 
 export const workflowIdOf = (operation: string): string => operation.slice(0, operation.lastIndexOf('.'));

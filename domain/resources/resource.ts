@@ -61,5 +61,5 @@ export const tagsMatchOwner = (owner: Owner, tags: Readonly<Record<string, strin
   tags[`${TAG_PREFIX}step`] === owner.step &&
   tags[`${TAG_PREFIX}incarnation`] === String(owner.incarnation);
 
-export const attemptFromTags = (tags: Readonly<Record<string, string>>): number =>
+export const attemptNumberFromTags = (tags: Readonly<Record<string, string>>): number =>
   Number(tags[`${TAG_PREFIX}attempt`] ?? 0);

@@ -29,7 +29,7 @@ const formats = new WeakMap<z.ZodType, StoredFormat>();
 const readers = new WeakMap<z.ZodType, z.ZodType>();
 
 /**
- * Declares how `parseStored` reads documents of this schema. A schema that declares nothing has format 1 and no
+ * Declares how `parseStoredDocument` reads documents of this schema. A schema that declares nothing has format 1 and no
  * migrations.
  */
 export function declareStoredFormat(schema: z.ZodType, format: StoredFormat): void {
@@ -43,7 +43,11 @@ export function declareStoredFormat(schema: z.ZodType, format: StoredFormat): vo
  * @param what names the document in errors, e.g. `manifest "zones/zone03/manifest.json"`
  * @throws {InvalidInput} if the document is malformed, or its format is newer than this release
  */
-export function parseStored<S extends z.ZodType>(schema: S, value: unknown, what: string): z.output<S> {
+export function parseStoredDocument<S extends z.ZodType>(
+  schema: S,
+  value: unknown,
+  what: string,
+): z.output<S> {
   const format = formats.get(schema) ?? {};
   const reader = readers.get(schema) ?? readerOf(schema, format.userInput ?? [], false);
   readers.set(schema, reader);
@@ -54,8 +58,8 @@ export function parseStored<S extends z.ZodType>(schema: S, value: unknown, what
   );
 }
 
-/** `parseStored` for the text of a document. @throws {InvalidInput} also if the text is not JSON */
-export function readStored<S extends z.ZodType>(schema: S, text: string, what: string): z.output<S> {
+/** `parseStoredDocument` for the text of a document. @throws {InvalidInput} also if the text is not JSON */
+export function parseStoredJsonText<S extends z.ZodType>(schema: S, text: string, what: string): z.output<S> {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -63,7 +67,7 @@ export function readStored<S extends z.ZodType>(schema: S, text: string, what: s
     // Omit the JSON parser's message, because it quotes the text, which might be secret.
     throw new InvalidInput(what, [{ path: '(whole)', value: `${text.length} characters`, expected: 'JSON' }]);
   }
-  return parseStored(schema, value, what);
+  return parseStoredDocument(schema, value, what);
 }
 
 /** Receives the error of a document that a listing has left out. The message names the document. */
@@ -100,7 +104,7 @@ export function newerFormatIssue(document: unknown, newest = 1): InputIssue | un
   return { path: 'format', value: found, expected };
 }
 
-/** Throws `InvalidInput` if a document's format is newer than `newest`. `parseStored` already does this check. */
+/** Throws `InvalidInput` if a document's format is newer than `newest`. `parseStoredDocument` already does this check. */
 export function refuseNewerFormat(document: unknown, what: string, newest = 1): void {
   const issue = newerFormatIssue(document, newest);
   if (issue !== undefined) throw new InvalidInput(what, [issue]);

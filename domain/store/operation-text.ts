@@ -31,5 +31,5 @@ export interface TextPageId {
   readonly page: number;
 }
 
-export const pageKey = ({ operation, of, page }: TextPageId): string =>
+export const storeKeyOfTextPage = ({ operation, of, page }: TextPageId): string =>
   `${operationFolder(operation)}${of}-${page}.txt`;

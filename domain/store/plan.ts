@@ -5,7 +5,7 @@ import { operationFolder } from './operation-text.ts';
 export const planKey = (operation: string): string => `${operationFolder(operation)}plan.json`;
 
 /** Returns the name under which a plan's input is stored if it is too long for one Temporal payload. */
-export const planInputTextName = ({ again = false }: { readonly again?: boolean }): string =>
+export const storedPlanInputName = ({ again = false }: { readonly again?: boolean }): string =>
   again ? 'plan-input-again' : 'plan-input';
 
 /** Returns the zone store key that holds the hash of everything that an operation's plan was computed from. */
@@ -27,7 +27,7 @@ export function planJsonAtPath(text: string, path: PlanPath): string {
 /**
  * Serializes a plan for the zone store. Each `userData` is replaced by a reference, and returned in `texts` by its key.
  */
-export function splitPlan(
+export function serializePlanSplittingUserData(
   plan: unknown,
   { bucket, operation }: { readonly bucket: string; readonly operation: string },
 ): { readonly text: string; readonly texts: ReadonlyMap<string, string> } {

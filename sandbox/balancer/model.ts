@@ -20,4 +20,4 @@ export interface BalancerNode {
 }
 
 /** Starts a load balancer node. @param namespace path of the network namespace that holds its interface */
-export type StartBalancer = (namespace: string) => BalancerNode;
+export type LoadBalancerNodeStarter = (namespace: string) => BalancerNode;

@@ -5,7 +5,7 @@ import { ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
 /** Picks the record to serve from a set of weighted records with the same name and type. */
 export type WeightedRecordPicker = (records: readonly RecordSet[]) => RecordSet;
 
-export interface ServedZones {
+export interface ServedHostedZones {
   readonly choose: WeightedRecordPicker;
   readonly zones: readonly HostedZone[];
   readonly sets: readonly DelegationSet[];
@@ -14,7 +14,7 @@ export interface ServedZones {
 }
 
 /** Returns file contents by file name. `Corefile` is the CoreDNS configuration. */
-export function renderNameServerFiles(served: ServedZones, folder: string): Map<string, string> {
+export function renderNameServerFiles(served: ServedHostedZones, folder: string): Map<string, string> {
   const publicZones = served.zones.filter((zone) => zone.vpc === undefined);
   const files = new Map([
     ['Corefile', renderCorefile(publicZones, folder)],
@@ -34,7 +34,7 @@ function renderCorefile(zones: readonly HostedZone[], folder: string): string {
 }
 
 /** The root zone: delegations for registered domains that have a hosted zone, and every name server's address. */
-function renderRoot({ zones, sets, domains }: ServedZones): string {
+function renderRoot({ zones, sets, domains }: ServedHostedZones): string {
   const delegated = domains.flatMap(
     (domain) => zones.find((zone) => zone.name === domain && zone.vpc === undefined) ?? [],
   );

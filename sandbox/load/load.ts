@@ -3,7 +3,7 @@ import { Agent, request } from 'node:http';
 import { Agent as TlsAgent, request as requestTls } from 'node:https';
 import type { LookupFunction } from 'node:net';
 
-export interface LoadOptions {
+export interface LoadGeneratorOptions {
   readonly url: string;
   /** Host header. Default: the URL's host. */
   readonly host?: string;
@@ -19,21 +19,21 @@ export interface LoadOptions {
   readonly timeoutMs?: number;
 }
 
-export interface LoadFailure {
+export interface LoadTestFailure {
   readonly error: string;
   /** When the request was sent and when it failed, in milliseconds since the load started. */
   readonly sentMs: number;
   readonly atMs: number;
 }
 
-export interface LoadReport {
+export interface LoadTestReport {
   readonly sent: number;
   readonly succeeded: number;
   readonly failed: number;
   /** Counts by error, such as `ECONNRESET` or `status 503`. */
   readonly errors: Readonly<Record<string, number>>;
   /** The first 1,000 failures. */
-  readonly failures: readonly LoadFailure[];
+  readonly failures: readonly LoadTestFailure[];
   /** Counts of successful responses, by the first line of the body. */
   readonly answers: Readonly<Record<string, number>>;
   /** Median, 99th percentile and maximum latency of successful requests, in milliseconds. */
@@ -42,16 +42,16 @@ export interface LoadReport {
 }
 
 export interface LoadGenerator {
-  report(): LoadReport;
+  report(): LoadTestReport;
   /** Stops sending and waits for in-flight requests. */
-  stop(): Promise<LoadReport>;
+  stop(): Promise<LoadTestReport>;
 }
 
 const TICK_MS = 5;
 /** How long idle connections are kept. Below HAProxy's 10 s, since a request sent just as it closes is lost. */
 const IDLE_MS = 5_000;
 
-export function startLoad(options: LoadOptions): LoadGenerator {
+export function startHttpLoadGenerator(options: LoadGeneratorOptions): LoadGenerator {
   const run = new LoadRun(options);
   const timer = setInterval(() => run.catchUp(), TICK_MS);
   return {
@@ -65,17 +65,17 @@ export function startLoad(options: LoadOptions): LoadGenerator {
 }
 
 class LoadRun {
-  readonly #options: LoadOptions;
+  readonly #options: LoadGeneratorOptions;
   readonly #agent: Agent;
   readonly #began = performance.now();
   readonly #inFlight = new Set<Promise<void>>();
   readonly #errors = new Map<string, number>();
   readonly #answers = new Map<string, number>();
-  readonly #failures: LoadFailure[] = [];
+  readonly #failures: LoadTestFailure[] = [];
   readonly #latencies: number[] = [];
   #sent = 0;
 
-  constructor(options: LoadOptions) {
+  constructor(options: LoadGeneratorOptions) {
     this.#options = options;
     const { ca, keepAlive } = options;
     const kept = { keepAlive, maxFreeSockets: 1_000, timeout: IDLE_MS };
@@ -141,7 +141,7 @@ class LoadRun {
     });
   }
 
-  report(): LoadReport {
+  report(): LoadTestReport {
     const sorted = this.#latencies.toSorted((a, b) => a - b);
     const at = (share: number) => Math.round(sorted[Math.floor((sorted.length - 1) * share)] ?? 0);
     const failed = [...this.#errors.values()].reduce((sum, each) => sum + each, 0);

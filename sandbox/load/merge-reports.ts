@@ -1,8 +1,8 @@
-import type { LoadReport } from './load.ts';
+import type { LoadTestReport } from './load.ts';
 
 /** Adds up the reports' counts. Latencies come from the report with the highest p99. */
-export function mergeLoadReports(reports: readonly LoadReport[]): LoadReport | undefined {
-  return reports.reduce<LoadReport | undefined>((sum, one) => {
+export function mergeLoadTestReports(reports: readonly LoadTestReport[]): LoadTestReport | undefined {
+  return reports.reduce<LoadTestReport | undefined>((sum, one) => {
     if (sum === undefined) return one;
     const slower = one.latency.p99 > sum.latency.p99 ? one : sum;
     return {

@@ -14,9 +14,9 @@ import {
   pollUntilTrue,
   containerInitPid,
   killProcesses,
-  nspawnProcessesBelow,
-  processesWithOverlayIn,
-  startTicks,
+  findNspawnProcessesInFolder,
+  findProcessesByOverlayFolder,
+  processStartTimeInTicks,
 } from './processes.ts';
 
 /**
@@ -49,8 +49,8 @@ async function killMachines(home: string, instances: readonly string[]): Promise
   const left = (): number[] => [
     ...new Set([
       ...instances.flatMap((id) => recordedProcess(home, id)),
-      ...nspawnProcessesBelow(folder),
-      ...processesWithOverlayIn(folder),
+      ...findNspawnProcessesInFolder(folder),
+      ...findProcessesByOverlayFolder(folder),
     ]),
   ];
   // Repeat, because a machine that is still starting may appear after the first scan.
@@ -72,7 +72,9 @@ function recordedProcess(home: string, instanceId: string): number[] {
   const path = machineDiskPaths(home, instanceId).record;
   if (!existsSync(path)) return [];
   const record = parseRecord(readFileSync(path, 'utf8'));
-  return record !== undefined && startTicks(record.pid) === record.startTicks ? [record.pid] : [];
+  return record !== undefined && processStartTimeInTicks(record.pid) === record.startTicks
+    ? [record.pid]
+    : [];
 }
 
 /** Parses a machine's process record. Returns undefined if a crash truncated it; scanning /proc covers that case. */

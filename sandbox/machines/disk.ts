@@ -63,7 +63,7 @@ export function overlayOptions(disk: MachineDisk, layers: readonly string[]): st
 }
 
 /** Moves the disk's writable layer to `folder`, including all of containerd's data. */
-export async function captureDisk(disk: MachineDisk, folder: string): Promise<void> {
+export async function moveWritableDiskLayer(disk: MachineDisk, folder: string): Promise<void> {
   if (existsSync(folder))
     throw new MachineError(
       `Cannot capture the machine's disk into "${folder}": expected that folder not to exist`,

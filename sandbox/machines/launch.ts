@@ -6,7 +6,7 @@ import { closeSync, openSync } from 'node:fs';
 import { overlayOptions } from './disk.ts';
 import type { MachineDisk } from './disk.ts';
 import type { MachineSpec } from './model.ts';
-import type { BootVolumes } from './volumes.ts';
+import type { VolumesAttachedAtBoot } from './volumes.ts';
 
 /**
  * The shell script that starts a machine. $1 is its cgroups, one per line. $2 and $3 are the mount options and
@@ -19,14 +19,14 @@ shift
 exec unshare --mount --propagation private sh -ec 'mount -t overlay overlay -o "$1" "$2"; shift 2; exec systemd-nspawn "$@"' sh "$@"`;
 
 /** Exit status of nspawn when the machine requests a reboot. */
-export const REBOOT_STATUS = 133;
+export const NSPAWN_REBOOT_EXIT_CODE = 133;
 
 export function launchMachine(
   spec: MachineSpec,
   disk: MachineDisk,
   cgroups: readonly string[],
   namespace: string,
-  { devices, links }: BootVolumes,
+  { devices, links }: VolumesAttachedAtBoot,
 ): ChildProcess {
   const log = openSync(disk.console, 'w', 0o600);
   try {

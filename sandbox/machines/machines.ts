@@ -6,12 +6,12 @@ import type { Network } from '../network/model.ts';
 import { createCgroups, removeCgroups } from './cgroups.ts';
 import { removeMachines } from './cleanup.ts';
 import { readConsole } from './console.ts';
-import { captureDisk, machineDiskPaths, prepareDisk } from './disk.ts';
+import { moveWritableDiskLayer, machineDiskPaths, prepareDisk } from './disk.ts';
 import type { MachineDisk } from './disk.ts';
 import { MachineError } from './errors.ts';
-import { REBOOT_STATUS, launchMachine } from './launch.ts';
+import { NSPAWN_REBOOT_EXIT_CODE, launchMachine } from './launch.ts';
 import type { ExitReason, MachineSpec, Machines } from './model.ts';
-import { pollUntilTrue, containerInitPid, startTicks } from './processes.ts';
+import { pollUntilTrue, containerInitPid, processStartTimeInTicks } from './processes.ts';
 import { RunningMachine } from './running-machine.ts';
 import { Volumes } from './volumes.ts';
 
@@ -96,7 +96,7 @@ class SystemdMachines implements Machines {
           `Cannot capture machine "${instanceId}" as an image: expected it to be stopped`,
         );
       }
-      await captureDisk(this.#disk(instanceId), folder);
+      await moveWritableDiskLayer(this.#disk(instanceId), folder);
     });
   }
 
@@ -130,7 +130,11 @@ class SystemdMachines implements Machines {
     const volumes = await this.volumes.open(spec.instanceId);
     const child = launchMachine(spec, disk, createCgroups(spec.instanceId), namespace, volumes);
     const machine = this.#watch(spec, child);
-    const record = { instanceId: spec.instanceId, pid: machine.pid, startTicks: startTicks(machine.pid) };
+    const record = {
+      instanceId: spec.instanceId,
+      pid: machine.pid,
+      startTicks: processStartTimeInTicks(machine.pid),
+    };
     await writeFile(disk.record, JSON.stringify(record));
     // Look for PID 1 only until it is first seen: it can briefly disappear while systemd-nspawn reparents it.
     const isSettled = () => child.exitCode !== null || containerInitPid(machine.pid) !== undefined;
@@ -164,7 +168,7 @@ class SystemdMachines implements Machines {
     await this.volumes.close(instanceId).catch(() => undefined);
     this.#running.delete(instanceId);
     if (machine.expected) return;
-    const reason = status === 0 ? 'poweroff' : status === REBOOT_STATUS ? 'reboot' : 'killed';
+    const reason = status === 0 ? 'poweroff' : status === NSPAWN_REBOOT_EXIT_CODE ? 'reboot' : 'killed';
     this.#notifyExit(instanceId, reason);
     if (reason === 'reboot') void this.boot(machine.spec).catch(() => this.#notifyExit(instanceId, 'killed'));
   }

@@ -3,7 +3,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** A process's start time in clock ticks since host boot. Distinguishes it from a later process with the same pid. */
-export function startTicks(pid: number): string | undefined {
+export function processStartTimeInTicks(pid: number): string | undefined {
   // The command name may contain spaces and parentheses, so count fields from its closing parenthesis.
   const stat = readProc(pid, 'stat');
   const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ') ?? [];
@@ -35,7 +35,7 @@ export function containerInitPid(pid: number): number | undefined {
 }
 
 /** Processes whose root is an overlay with its upper layer in `folder`. Finds machines even without their records. */
-export function processesWithOverlayIn(folder: string): number[] {
+export function findProcessesByOverlayFolder(folder: string): number[] {
   const upper = `upperdir=${folder}/`;
   return allProcesses().filter((pid) => {
     const mounts = readProc(pid, 'mountinfo') ?? '';
@@ -44,7 +44,7 @@ export function processesWithOverlayIn(folder: string): number[] {
 }
 
 /** The systemd-nspawn processes whose root directory is inside `folder`. */
-export function nspawnProcessesBelow(folder: string): number[] {
+export function findNspawnProcessesInFolder(folder: string): number[] {
   return allProcesses().filter((pid) => {
     const args = (readProc(pid, 'cmdline') ?? '').split('\0');
     return args.includes('systemd-nspawn') && args.some((arg) => arg.startsWith(`${folder}/`));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { SOURCE_IMAGE_DIFFERENCES } from './differences.ts';
 
 /** The addresses at which machines reach the sandbox's services. */
-export interface SourceImageServices {
+export interface SandboxEndpointsForMachines {
   /** Base URL of the AWS API proxy as seen from a machine, such as `http://198.18.255.1`. */
   readonly awsEndpoint: string;
   /** Temporal's frontend as machines see it, e.g. `198.18.255.2:7233`. */
@@ -20,7 +20,10 @@ export interface ImageFile {
 const FOLDER = join(import.meta.dirname, 'container');
 
 /** Files that are added to the base system or replace files in it. */
-export function sourceImageFiles({ awsEndpoint, temporal }: SourceImageServices): readonly ImageFile[] {
+export function sourceImageFiles({
+  awsEndpoint,
+  temporal,
+}: SandboxEndpointsForMachines): readonly ImageFile[] {
   const environment = [
     `AWS_ENDPOINT_URL=${awsEndpoint}`,
     ...(temporal === undefined ? [] : [`TEMPORAL_ADDRESS=${temporal}`]),

@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { runHostCommand } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
 import { SOURCE_IMAGE_LINKS, sourceImageFiles } from './source-image-files.ts';
-import type { SourceImageServices } from './source-image-files.ts';
+import type { SandboxEndpointsForMachines } from './source-image-files.ts';
 
 /** Part of the cache key, along with the files and links. Increase it when `buildSourceImage` changes. */
 const VERSION = 1;
@@ -15,7 +15,7 @@ const VERSION = 1;
 /** Units that Debian's packages enable by default. An image recipe enables them itself if it needs them. */
 const DISABLED_UNITS: readonly string[] = ['containerd.service', 'haproxy.service'];
 
-export interface SourceImageOptions extends SourceImageServices {
+export interface SourceImageOptions extends SandboxEndpointsForMachines {
   /** A pristine mmdebstrap archive. */
   readonly baseRootTar: string;
 }

@@ -16,7 +16,7 @@ export interface MachineVolume {
   readonly attachedAs?: string | undefined;
 }
 
-export interface BootVolumes {
+export interface VolumesAttachedAtBoot {
   /** Each is `<host device>:<device name in the machine>`. */
   readonly devices: readonly string[];
   /** Symbolic links to create for the devices, each as `<link>:<target>`. */
@@ -128,7 +128,7 @@ export class Volumes {
   }
 
   /** Opens the volumes that a machine boots with. */
-  async open(instanceId: string): Promise<BootVolumes> {
+  async open(instanceId: string): Promise<VolumesAttachedAtBoot> {
     const devices: string[] = [];
     const links: string[] = [];
     for (const [index, volume] of this.#of(instanceId).entries()) {

@@ -10,7 +10,7 @@ export const EMPTY_NETWORK_PLAN: NetworkPlan = { namespaces: [], links: [] };
  * Creates new namespaces and links, configures the namespaces, then removes what is no longer in the plan.
  * If a command fails, rolls back to `before` and rethrows.
  */
-export async function applyPlanDiff(before: NetworkPlan, after: NetworkPlan): Promise<void> {
+export async function applyNetworkPlanDiff(before: NetworkPlan, after: NetworkPlan): Promise<void> {
   try {
     await transition(before, after, false);
   } catch (error) {
@@ -79,7 +79,7 @@ async function updateNamespace(
   after: NamespacePlan,
   lenient: boolean,
 ): Promise<void> {
-  const commands = diffIpSteps(before?.steps ?? [], after.steps);
+  const commands = computeIpCommandDiff(before?.steps ?? [], after.steps);
   const rules = before?.ruleset === after.ruleset ? '' : after.ruleset;
   if (commands.length + rules.length === 0) return;
   const script = [
@@ -90,7 +90,7 @@ async function updateNamespace(
 }
 
 /** The commands that turn one list of steps into another: removals in reverse order, then additions in order. */
-export function diffIpSteps(
+export function computeIpCommandDiff(
   before: readonly ReversibleIpCommand[],
   after: readonly ReversibleIpCommand[],
 ): readonly string[] {

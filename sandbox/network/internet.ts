@@ -5,8 +5,8 @@ import {
   LINK_TO_LOCAL_HOST,
   internetNamespaceName,
   internetLinkAddresses,
-  natLink,
-  routerLink,
+  linkNameForNatGateway,
+  linkNameForVpcRouter,
 } from './names.ts';
 import { declareNftChain, renderNftTable } from './plan.ts';
 import type { NamespacePlan, ReversibleIpCommand } from './plan.ts';
@@ -98,11 +98,11 @@ function renderVpc(model: NetworkModel, vpc: VpcModel): ReversibleIpCommand[] {
   return [
     ...renderLink(
       vpc.id,
-      routerLink(vpc.id),
+      linkNameForVpcRouter(vpc.id),
       nics.flatMap((nic) => nic.publicIp ?? []),
     ),
     ...activeNatGateways(model, vpc).flatMap((gateway) =>
-      renderLink(gateway.id, natLink(gateway.id), [gateway.publicIp]),
+      renderLink(gateway.id, linkNameForNatGateway(gateway.id), [gateway.publicIp]),
     ),
   ];
 }

@@ -27,11 +27,11 @@ export const hostLinkName = (index: number): string => `zw${index}`;
 /** Link names use the end of the id, because the kernel allows only 15 characters. */
 const linkName = (letter: string, id: string): string => `${letter}-${id.slice(-12)}`;
 /** Returns the name of the link from a VPC router to the machine with this network interface. */
-export const interfaceLink = (interfaceId: string): string => linkName('e', interfaceId);
+export const linkNameForEni = (interfaceId: string): string => linkName('e', interfaceId);
 /** Returns the name of the link from the simulated internet to a VPC's router. */
-export const routerLink = (vpcId: string): string => linkName('v', vpcId);
+export const linkNameForVpcRouter = (vpcId: string): string => linkName('v', vpcId);
 /** The link for a NAT gateway's traffic. It has the same name in the router and internet namespaces. */
-export const natLink = (natGatewayId: string): string => linkName('n', natGatewayId);
+export const linkNameForNatGateway = (natGatewayId: string): string => linkName('n', natGatewayId);
 
 /** Number of the kernel routing table in which a VPC router keeps the VPC's implicit local route. */
 export const LOCAL_ROUTING_TABLE = 100;

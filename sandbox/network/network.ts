@@ -1,14 +1,14 @@
 /** Creates a sandbox's network, reconciles it with the model, and destroys it. */
 import { isIPv4 } from 'node:net';
 import pLimit from 'p-limit';
-import { EMPTY_NETWORK_PLAN, applyPlanDiff } from './apply.ts';
+import { EMPTY_NETWORK_PLAN, applyNetworkPlanDiff } from './apply.ts';
 import { CommandError, runHostCommand, runInNamespace } from './commands.ts';
 import { destroyNetwork } from './destroy.ts';
 import type { NetworkSettings } from './internet.ts';
 import type { NetworkModel, ObservableNetwork } from './model.ts';
 import {
   hostLinkName,
-  interfaceLink,
+  linkNameForEni,
   internetNamespaceName,
   machineNamespaceName,
   namespacePath,
@@ -17,7 +17,7 @@ import {
 import { NFT_TABLE, declareNftChain } from './plan.ts';
 import type { NetworkPlan } from './plan.ts';
 import { renderNetwork } from './render.ts';
-import { DISCONNECTED_LINKS_SET } from './router-rules.ts';
+import { NFT_SET_OF_DISCONNECTED_LINKS } from './router-rules.ts';
 
 const EMPTY: NetworkModel = {
   vpcs: [],
@@ -103,7 +103,7 @@ class NetworkState {
   apply(model: NetworkModel): Promise<void> {
     return this.#lock(async () => {
       const plan = renderNetwork(model, this.#settings, this.#cut);
-      await applyPlanDiff(this.#plan, plan);
+      await applyNetworkPlanDiff(this.#plan, plan);
       this.#plan = plan;
       this.#model = model;
       await Promise.all([...this.#listeners].map((listener) => listener(model)));
@@ -130,7 +130,7 @@ class NetworkState {
       const router = routerNamespaceName(this.#settings.addresses.index, nic.vpcId);
       const verb = up ? 'delete' : 'add';
       await runInNamespace(router, 'nft', [
-        `${verb} element ip ${NFT_TABLE} ${DISCONNECTED_LINKS_SET} { "${interfaceLink(interfaceId)}" }`,
+        `${verb} element ip ${NFT_TABLE} ${NFT_SET_OF_DISCONNECTED_LINKS} { "${linkNameForEni(interfaceId)}" }`,
       ]);
       if (up) this.#cut.delete(interfaceId);
       else this.#cut.add(interfaceId);
@@ -146,14 +146,14 @@ class NetworkState {
         machineNamespaceName(this.#settings.addresses.index, interfaceId),
         interfaceId,
       );
-      await applyPlanDiff(this.#plan, bare);
-      await applyPlanDiff(bare, this.#plan);
+      await applyNetworkPlanDiff(this.#plan, bare);
+      await applyNetworkPlanDiff(bare, this.#plan);
     });
   }
 }
 
 function withoutMachine(plan: NetworkPlan, namespace: string, interfaceId: string): NetworkPlan {
-  const link = interfaceLink(interfaceId);
+  const link = linkNameForEni(interfaceId);
   const others = plan.namespaces.filter((each) => each.name !== namespace);
   return {
     // Deleting the link also deletes the router's entries for it, so they must be added again.

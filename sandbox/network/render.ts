@@ -32,9 +32,9 @@ export function renderNetwork(
     links: [
       computerPair(index),
       ...model.vpcs.flatMap((vpc) => [
-        internetPair(index, names.routerLink(vpc.id), names.INTERNET_LINK, vpc),
+        internetPair(index, names.linkNameForVpcRouter(vpc.id), names.INTERNET_LINK, vpc),
         ...activeNatGateways(placed, vpc).map(({ id }) =>
-          internetPair(index, names.natLink(id), names.natLink(id), vpc),
+          internetPair(index, names.linkNameForNatGateway(id), names.linkNameForNatGateway(id), vpc),
         ),
       ]),
       ...interfaces.map((nic) => machinePair(index, nic)),
@@ -63,7 +63,7 @@ function internetPair(index: number, name: string, peer: string, vpc: VpcModel):
 function machinePair(index: number, nic: InterfaceModel): LinkPlan {
   return {
     ends: [
-      { namespace: names.routerNamespaceName(index, nic.vpcId), name: names.interfaceLink(nic.id) },
+      { namespace: names.routerNamespaceName(index, nic.vpcId), name: names.linkNameForEni(nic.id) },
       {
         namespace: names.machineNamespaceName(index, nic.id),
         name: names.MACHINE_LINK,

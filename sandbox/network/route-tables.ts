@@ -1,7 +1,13 @@
 /** Converts a VPC's route tables into kernel routes, resolving each target to its current next hop. */
 import { cidrContains } from './addresses.ts';
 import type { NatGatewayModel, NetworkModel, RouteModel, RouteTableModel, VpcModel } from './model.ts';
-import { INTERNET_LINK, interfaceLink, internetLinkAddresses, natLink, routingTableNumber } from './names.ts';
+import {
+  INTERNET_LINK,
+  linkNameForEni,
+  internetLinkAddresses,
+  linkNameForNatGateway,
+  routingTableNumber,
+} from './names.ts';
 import type { ReversibleIpCommand } from './plan.ts';
 
 /** The VPC's available NAT gateways whose subnet has a route to the internet gateway. */
@@ -32,7 +38,7 @@ export function renderRouteTable(
   );
   return routes.map((each) => {
     const hop = nextHop(model, vpc, each, gateways);
-    return routeStep(
+    return ipRouteReplaceCommand(
       hop === undefined ? `blackhole ${each.destination}` : `${each.destination} ${hop}`,
       number,
       each.destination,
@@ -54,10 +60,10 @@ function nextHop(
         : undefined;
     case 'nat-gateway':
       if (!gateways.some((gateway) => gateway.id === target.id)) return undefined;
-      return `via ${internetLinkAddresses(target.id).internet} dev ${natLink(target.id)} onlink`;
+      return `via ${internetLinkAddresses(target.id).internet} dev ${linkNameForNatGateway(target.id)} onlink`;
     case 'interface': {
       const nic = model.interfaces.find((each) => each.id === target.id && each.vpcId === vpc.id);
-      return nic && `via ${nic.privateIp} dev ${interfaceLink(nic.id)} onlink`;
+      return nic && `via ${nic.privateIp} dev ${linkNameForEni(nic.id)} onlink`;
     }
     case 'blackhole':
       return undefined;
@@ -65,6 +71,6 @@ function nextHop(
 }
 
 /** A step that adds a route, replacing any route with the same destination. */
-export function routeStep(text: string, table: string, destination: string): ReversibleIpCommand {
+export function ipRouteReplaceCommand(text: string, table: string, destination: string): ReversibleIpCommand {
   return { add: `route replace ${text} ${table}`, remove: `route del ${destination} ${table}` };
 }

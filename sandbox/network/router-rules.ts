@@ -2,15 +2,15 @@
 import { subnetAddress } from './addresses.ts';
 import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
 import type { InterfaceModel, NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
-import { INTERNET_LINK, interfaceLink, internetLinkAddresses, natLink } from './names.ts';
+import { INTERNET_LINK, linkNameForEni, internetLinkAddresses, linkNameForNatGateway } from './names.ts';
 import { renderNetworkAcls } from './network-acls.ts';
 import { declareNftChain, declareNftSet, renderNftTable } from './plan.ts';
-import { ADMIT_CHAIN, interfaceVerdicts, renderSecurityGroups } from './security-groups.ts';
+import { NFT_INGRESS_CHAIN, renderNftVerdictMap, renderSecurityGroups } from './security-groups.ts';
 
 export const METADATA_ADDRESS = '169.254.169.254';
 export const VPC_RESOLVER_ADDRESS = '169.254.169.253';
 /** The nftables set of disconnected interfaces. All their traffic is dropped. */
-export const DISCONNECTED_LINKS_SET = 'cut';
+export const NFT_SET_OF_DISCONNECTED_LINKS = 'cut';
 
 /** Renders a VPC router's nftables ruleset. `cut` holds the ids of the interfaces whose link is down. */
 export function renderRouterRules(
@@ -26,7 +26,7 @@ export function renderRouterRules(
       ...renderSets(vpc, interfaces, cut),
       renderSecurityGroups(groups, interfaces),
       declareNftChain('cut-off', 'filter hook prerouting priority raw', [
-        `iifname @${DISCONNECTED_LINKS_SET} drop`,
+        `iifname @${NFT_SET_OF_DISCONNECTED_LINKS} drop`,
       ]),
       ...renderTranslation(vpc, gateways),
       ...renderNetworkAcls(model.subnets.filter(({ vpcId }) => vpcId === vpc.id)),
@@ -41,13 +41,13 @@ function renderSets(
   interfaces: readonly InterfaceModel[],
   cut: ReadonlySet<string>,
 ): string[] {
-  const link = (nic: InterfaceModel): string => `"${interfaceLink(nic.id)}"`;
+  const link = (nic: InterfaceModel): string => `"${linkNameForEni(nic.id)}"`;
   const elastic = vpc.internetGateway ? interfaces.filter((nic) => nic.publicIp !== undefined) : [];
   const checked = interfaces.filter((nic) => nic.sourceDestCheck);
   return [
     declareNftSet(
       'set',
-      DISCONNECTED_LINKS_SET,
+      NFT_SET_OF_DISCONNECTED_LINKS,
       'ifname',
       interfaces.filter((nic) => cut.has(nic.id)).map(link),
     ),
@@ -89,7 +89,9 @@ function renderTranslation(vpc: VpcModel, gateways: readonly NatGatewayModel[]):
     declareNftChain('translate-out', 'nat hook postrouting priority srcnat', [
       `oifname "${INTERNET_LINK}" ip daddr ${RESOLVER_SERVICE_ADDRESS} snat to ${internetLinkAddresses(vpc.id).router}`,
       `oifname "${INTERNET_LINK}" snat to ip saddr map @elastic-out`,
-      ...gateways.map((gateway) => `oifname "${natLink(gateway.id)}" snat to ${gateway.publicIp}`),
+      ...gateways.map(
+        (gateway) => `oifname "${linkNameForNatGateway(gateway.id)}" snat to ${gateway.publicIp}`,
+      ),
     ]),
   ];
 }
@@ -104,7 +106,7 @@ function renderLocal(interfaces: readonly InterfaceModel[]): string[] {
       'drop',
     ]),
     declareNftChain('leaving', 'filter hook output priority filter', [
-      `oifname @${DISCONNECTED_LINKS_SET} drop`,
+      `oifname @${NFT_SET_OF_DISCONNECTED_LINKS} drop`,
       ...[...hopLimits].map(
         ([limit, nics]) =>
           `ip saddr ${METADATA_ADDRESS} ip daddr { ${nics.map((nic) => nic.privateIp).join(', ')} } ip ttl set ${limit}`,
@@ -115,7 +117,7 @@ function renderLocal(interfaces: readonly InterfaceModel[]): string[] {
 
 function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[]): string {
   return declareNftChain('forward', 'filter hook forward priority filter', [
-    `oifname @${DISCONNECTED_LINKS_SET} drop`,
+    `oifname @${NFT_SET_OF_DISCONNECTED_LINKS} drop`,
     'iifname @checked iifname . ip saddr != @owners drop',
     'oifname @checked oifname . ip daddr != @owners drop',
     // An internet gateway drops traffic from interfaces without a public address. Resolver traffic is exempt.
@@ -129,8 +131,8 @@ function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[
     // Security groups do not filter the VPC resolver. Queries sent straight to the resolver behind it are dropped.
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} ct status dnat accept`,
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} drop`,
-    ...interfaceVerdicts('out', interfaces),
-    `iifname "${INTERNET_LINK}" goto ${ADMIT_CHAIN}`,
+    ...renderNftVerdictMap('out', interfaces),
+    `iifname "${INTERNET_LINK}" goto ${NFT_INGRESS_CHAIN}`,
     'drop',
   ]);
 }

@@ -5,14 +5,14 @@ import type { NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
 import {
   INTERNET_LINK,
   LOCAL_ROUTING_TABLE,
-  interfaceLink,
+  linkNameForEni,
   internetLinkAddresses,
-  natLink,
+  linkNameForNatGateway,
   routerNamespaceName,
   routingTableNumber,
 } from './names.ts';
 import type { NamespacePlan, ReversibleIpCommand } from './plan.ts';
-import { activeNatGateways, renderRouteTable, routeStep } from './route-tables.ts';
+import { activeNatGateways, renderRouteTable, ipRouteReplaceCommand } from './route-tables.ts';
 import { METADATA_ADDRESS, VPC_RESOLVER_ADDRESS, renderRouterRules } from './router-rules.ts';
 
 const SETTINGS = {
@@ -75,25 +75,25 @@ function renderLocalTable(model: NetworkModel, vpc: VpcModel): ReversibleIpComma
   const table = `table ${LOCAL_ROUTING_TABLE}`;
   const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   return [
-    ...vpc.cidrs.map((cidr) => routeStep(`blackhole ${cidr}`, table, cidr)),
-    routeStep(
+    ...vpc.cidrs.map((cidr) => ipRouteReplaceCommand(`blackhole ${cidr}`, table, cidr)),
+    ipRouteReplaceCommand(
       `${RESOLVER_SERVICE_ADDRESS}/32 via ${internetLinkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`,
       table,
       `${RESOLVER_SERVICE_ADDRESS}/32`,
     ),
     ...interfaces.flatMap((nic): ReversibleIpCommand[] => {
-      const link = interfaceLink(nic.id);
+      const link = linkNameForEni(nic.id);
       return [
         { add: `link set ${link} up` },
         { add: `neigh replace ${nic.privateIp} lladdr ${nic.macAddress} dev ${link} nud permanent` },
-        routeStep(`${nic.privateIp}/32 dev ${link}`, table, `${nic.privateIp}/32`),
+        ipRouteReplaceCommand(`${nic.privateIp}/32 dev ${link}`, table, `${nic.privateIp}/32`),
       ];
     }),
   ];
 }
 
 function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): ReversibleIpCommand[] {
-  const link = natLink(gateway.id);
+  const link = linkNameForNatGateway(gateway.id);
   const subnet = model.subnets.find((each) => each.id === gateway.subnetId);
   return [
     { add: `addr replace ${internetLinkAddresses(gateway.id).router}/32 dev ${link}` },
@@ -117,7 +117,7 @@ function renderRules(model: NetworkModel, vpc: VpcModel): ReversibleIpCommand[] 
         const subnet = subnets.get(nic.subnetId);
         return subnet === undefined
           ? []
-          : [rule(`iif ${interfaceLink(nic.id)} lookup ${routingTableNumber(subnet.routeTableId)}`)];
+          : [rule(`iif ${linkNameForEni(nic.id)} lookup ${routingTableNumber(subnet.routeTableId)}`)];
       }),
   ];
 }

@@ -4,11 +4,11 @@
  * (`goto admit`) and then the receiver's. Replies pass through connection tracking.
  */
 import type { InterfaceModel, SecurityGroupModel, SecurityRuleModel } from './model.ts';
-import { interfaceLink } from './names.ts';
+import { linkNameForEni } from './names.ts';
 import { declareNftChain, declareNftSet } from './plan.ts';
 
 /** The chain that a packet enters after the sender's egress rules allow it. */
-export const ADMIT_CHAIN = 'admit';
+export const NFT_INGRESS_CHAIN = 'admit';
 
 type Direction = 'in' | 'out';
 
@@ -41,13 +41,13 @@ export function renderSecurityGroups(
 }
 
 /** The verdict map that sends a packet to the chain of the interface it comes from or goes to. */
-export function interfaceVerdicts(
+export function renderNftVerdictMap(
   direction: Direction,
   interfaces: readonly InterfaceModel[],
 ): readonly string[] {
   if (interfaces.length === 0) return [];
   const verdicts = interfaces.map(
-    (nic) => `"${interfaceLink(nic.id)}" : goto ${interfaceChain(direction, nic.id)}`,
+    (nic) => `"${linkNameForEni(nic.id)}" : goto ${interfaceChain(direction, nic.id)}`,
   );
   return [`${direction === 'out' ? 'iifname' : 'oifname'} vmap { ${verdicts.join(', ')} }`];
 }
@@ -60,7 +60,7 @@ function renderMembers(groupId: string, interfaces: readonly InterfaceModel[]): 
 }
 
 function renderGroup(direction: Direction, group: SecurityGroupModel, known: ReadonlySet<string>): string {
-  const verdict = direction === 'in' ? 'accept' : `goto ${ADMIT_CHAIN}`;
+  const verdict = direction === 'in' ? 'accept' : `goto ${NFT_INGRESS_CHAIN}`;
   const rules = direction === 'in' ? group.ingress : group.egress;
   return declareNftChain(
     groupChain(direction, group.id),
@@ -73,7 +73,7 @@ function renderInterface(direction: Direction, nic: InterfaceModel, known: Reado
   const jumps = nic.securityGroupIds
     .filter((id) => known.has(id))
     .map((id) => `jump ${groupChain(direction, id)}`);
-  const passes = direction === 'in' ? 'accept' : `goto ${ADMIT_CHAIN}`;
+  const passes = direction === 'in' ? 'accept' : `goto ${NFT_INGRESS_CHAIN}`;
   return declareNftChain(interfaceChain(direction, nic.id), undefined, [
     ...jumps,
     nic.isOpen ? passes : 'drop',
@@ -82,7 +82,7 @@ function renderInterface(direction: Direction, nic: InterfaceModel, known: Reado
 
 function renderAdmit(interfaces: readonly InterfaceModel[]): string {
   // A packet not addressed to an interface is leaving the VPC. The forward chain already checked its source.
-  return declareNftChain(ADMIT_CHAIN, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
+  return declareNftChain(NFT_INGRESS_CHAIN, undefined, [...renderNftVerdictMap('in', interfaces), 'accept']);
 }
 
 /** The nft match for a rule: one entry, or none if the rule refers to a deleted group. */

@@ -19,12 +19,12 @@ import {
   isRejectedByAws,
   isThrottled,
 } from '../../activities/cloud/aws/errors.ts';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
 import { renderAwsError } from '../../sandbox/aws/proxy/errors.ts';
 
 interface ReportedError {
-  readonly service: keyof Clients;
+  readonly service: keyof WorkerAwsClients;
   readonly operation: string;
   readonly code: string;
   readonly status: number;
@@ -37,7 +37,7 @@ const REPORTED_ERRORS = readFileSync(new URL('../aws-answers.jsonl', import.meta
   .trim()
   .split('\n')
   .map((line) => JSON.parse(line) as ReportedError);
-const SDK: Readonly<Record<keyof Clients, object>> = { ec2, elb, iam, kms, route53, s3, sts };
+const SDK: Readonly<Record<keyof WorkerAwsClients, object>> = { ec2, elb, iam, kms, route53, s3, sts };
 /** The parameters that the SDK needs to build request paths. */
 const INPUT = { Bucket: 'b', Key: 'k', UploadId: 'u', Body: 'x', HostedZoneId: 'Z1', Id: 'Z1' };
 
@@ -53,8 +53,8 @@ function classify(error: unknown): string {
 
 suite('AWS error responses', () => {
   let next: ReportedError;
-  let clients: Clients;
-  const open = (): Clients => {
+  let clients: WorkerAwsClients;
+  const open = (): WorkerAwsClients => {
     const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const credentials = { accessKeyId: 'a', secretAccessKey: 'b' };
     return createAwsClients({ region: 'eu-central-1', endpoint, credentials, requestTimeoutMs: 10_000 });

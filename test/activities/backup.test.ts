@@ -22,9 +22,9 @@ import { backupFolder, backupKeys, type ProofRecord, type SnapshotRecord } from 
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { failedChecksText, skippedChecksText } from '../../domain/etcd/proof.ts';
 import {
-  changeRetention,
-  withoutPin,
-  withPin,
+  updateRetentionRecord,
+  withBackupUnpinned,
+  withBackupPinned,
   withRetentionRules,
 } from '../../domain/etcd/retention-record.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -397,21 +397,21 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     const proven = { b: 'proven', d: 'proven', 'of-another-version': 'unproven', 'passed-off': 'damaged' };
     assert.deepEqual(await states(), { a: 'proven', c: 'proven', ...proven });
     const pin = { actor: 'alice', reason: 'audit', at: new Date().toISOString() };
-    await changeRetention(store, 'zone05', (record) =>
-      withPin(withRetentionRules(record, { last: 0, hourly: 0, daily: 0, weekly: 0 }), 'b', pin),
+    await updateRetentionRecord(store, 'zone05', (record) =>
+      withBackupPinned(withRetentionRules(record, { last: 0, hourly: 0, daily: 0, weekly: 0 }), 'b', pin),
     );
     const retain = () =>
       inActivity(() => retentionMutations(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));
     assert.deepEqual(await retain(), { removed: ['a', 'c'] });
     assert.deepEqual(await states(), proven);
     await assert.rejects(
-      changeRetention(store, 'zone05', (record) => withPin(record, 'a', pin)),
+      updateRetentionRecord(store, 'zone05', (record) => withBackupPinned(record, 'a', pin)),
       /it is being removed/,
     );
     const handler = etcdBackupHandler(cloud.clients, { bucket });
     const undo = handler.remove({ id: backupFolder('zone05', 'b') }, undefined, { signal } as never);
     await assert.rejects(undo, /"b": alice has pinned it/);
-    await changeRetention(store, 'zone05', (record) => withoutPin(record, 'b'));
+    await updateRetentionRecord(store, 'zone05', (record) => withBackupUnpinned(record, 'b'));
     assert.deepEqual(await retain(), { removed: ['b'] });
   });
 

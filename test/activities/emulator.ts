@@ -1,11 +1,11 @@
 import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import type { AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
 import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 
 export interface Cloud {
-  readonly clients: Clients;
+  readonly clients: WorkerAwsClients;
   readonly front: TestAwsProxy;
   /** The availability zone for test subnets. */
   readonly zoneA: string;

@@ -4,9 +4,9 @@ import { after, before, suite, test } from 'node:test';
 import { etcdMemberMutations } from '../../activities/etcd/member-mutations.ts';
 import { listMembersWithHealth, withEtcd } from '../../activities/cloud/etcd/members.ts';
 import { connectEtcd, getMemberStatuses, etcdAccessLookup } from '../../activities/cloud/etcd/client.ts';
-import { cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import { createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import { etcdMemberHandler, etcdVoterHandler } from '../../activities/etcd/member-handlers.ts';
-import { asMutations } from '../../activities/runtime/wrappers.ts';
+import { guardMutationsWithZoneLock } from '../../activities/runtime/wrappers.ts';
 import { etcdMemberQueries } from '../../activities/etcd/member-queries.ts';
 import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
@@ -136,8 +136,8 @@ suite('etcd membership', { timeout: 180_000 }, () => {
     await member().delete(input);
     assert.equal(await memberSummary(), 'V0 V1 r');
     const stale = { zone: 'zone03', epoch: 1, number: 7, operation: 'remove-zone03-director-2' };
-    const permits = cachedLeaseChecks(async () => ({ ...stale, number: 8, operation: 'another' }));
-    const fenced = asMutations(etcdMemberMutations(lookUpAccess()), permits);
+    const permits = createZoneLockCheckCache(async () => ({ ...stale, number: 8, operation: 'another' }));
+    const fenced = guardMutationsWithZoneLock(etcdMemberMutations(lookUpAccess()), permits);
     await assert.rejects(
       inActivity(() => fenced['etcd.remove']({ ...named(place(2)), lease: stale })),
       { type: 'Fenced', message: /has lost its lock on zone "zone03"/ },

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
-import type { Clients } from '../../activities/cloud/aws/clients.ts';
-import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import type { WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
+import { createFencingTokenReader, createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import {
   createActivities,
   createAwsQueries,
@@ -18,7 +18,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 export type Activity = (input: object) => Promise<unknown>;
 
 /** Returns all activities by name: `queries` are read-only, `mutations` are mutations and resource handlers. */
-export function everyActivity(clients: Clients, settings: ActivitySettings) {
+export function everyActivity(clients: WorkerAwsClients, settings: ActivitySettings) {
   const files = { caFile: 'ca.crt', certFile: 'a.crt', keyFile: 'a.key' };
   const access = {
     kubernetes: { server: 'https://127.0.0.1:1', ...files },
@@ -26,7 +26,7 @@ export function everyActivity(clients: Clients, settings: ActivitySettings) {
     discovery: { endpoints: [], ...files },
     backups: { s3: clients.s3, scratch: { folder: '/nonexistent', etcd: 'etcd', etcdutl: 'etcdutl' } },
   };
-  const permits = cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
+  const permits = createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket));
   const all = {
     ...createActivities(clients, settings),
     ...createPkiActivities(clients, settings),

@@ -2,7 +2,7 @@ import { CreateNetworkInterfaceCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
@@ -51,7 +51,7 @@ interface Case {
 
 suite('resource handlers when the create call fails', { concurrency: 4 }, () => {
   let cloud: Cloud;
-  let clients: Clients;
+  let clients: WorkerAwsClients;
   let handlers: Record<string, ResourceHandler<unknown, { readonly id: string }>>;
   const known: Record<string, string> = {};
 

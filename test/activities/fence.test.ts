@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import { createFencingTokenReader, createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
@@ -33,8 +33,11 @@ suite('fences', () => {
   };
   const documents = () => {
     const handler = storeDocumentHandler(cloud.clients, { bucket });
-    const readFence = fenceReader(cloud.clients.s3, bucket);
-    return handlerRunner('store-document', handler, { ...SETTINGS, permits: cachedLeaseChecks(readFence) });
+    const readFence = createFencingTokenReader(cloud.clients.s3, bucket);
+    return handlerRunner('store-document', handler, {
+      ...SETTINGS,
+      permits: createZoneLockCheckCache(readFence),
+    });
   };
   const inputOf = (zone: string, number: number) => ({
     owner: uniqueOwner('document'),
@@ -91,7 +94,7 @@ suite('fences', () => {
     const handler = storeDocumentHandler(cloud.clients, { bucket });
     const blind = handlerRunner('store-document', handler, {
       ...SETTINGS,
-      permits: cachedLeaseChecks(undefined),
+      permits: createZoneLockCheckCache(undefined),
     });
     await assert.rejects(blind.create(inputOf('zone3', 1)), /this Temporal worker cannot read fences/);
   });
@@ -121,7 +124,10 @@ suite('fences', () => {
       assert.equal(refused.length, 3, round);
       for (const reason of refused) assert.match(reason, /^NotYet: .* was modified concurrently/);
       const winner = numbers[ended.findIndex(({ status }) => status === 'fulfilled')];
-      assert.equal((await fenceReader(cloud.clients.s3, bucket)('zone5', signal))?.number, winner);
+      assert.equal(
+        (await createFencingTokenReader(cloud.clients.s3, bucket)('zone5', signal))?.number,
+        winner,
+      );
     }
   });
 });

@@ -11,9 +11,9 @@ import type { Credential } from '../../domain/services/spec/credentials.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { iamRoleStep } from '../../domain/zone/steps/access-steps.ts';
-import { placeMachine } from '../../domain/zone/layout/layout.ts';
+import { planMachineInSlot } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
 import { handlerRunner, uniqueOwner, retryActivity } from './run-handler.ts';
@@ -46,10 +46,14 @@ export async function createRecordedMachines(
   const machines = [];
   let known: ZoneManifest = { ...manifest, operation };
   const note = (step: string, kind: Kind, ref: { readonly id: string }) =>
-    (known = withEntry(known, { step, kind, owner: uniqueOwner(step), plan: {}, ref }, manifest.updatedAt));
+    (known = withManifestEntry(
+      known,
+      { step, kind, owner: uniqueOwner(step), plan: {}, ref },
+      manifest.updatedAt,
+    ));
   note(iamRoleStep(role), 'role', { id: roleId });
   for (let slot = 0; slot < count; slot++) {
-    const { privateIp } = placeMachine(manifest.spec, role, slot);
+    const { privateIp } = planMachineInSlot(manifest.spec, role, slot);
     const instances = handlerRunner('instance', instanceHandler(cloud.clients));
     const input = {
       owner: uniqueOwner('instance'),
@@ -111,7 +115,7 @@ export async function recordCertificates(
   const name = { bucket: (plan as { bucket: string }).bucket, key: manifestKey(owner.zone ?? '') };
   const { manifest } = await readManifestOrThrow(clients.s3, name, signal);
   const entry = { step: owner.step, kind: 'machine-certificates', owner, plan, ref } as const;
-  const noted = { ...withEntry(manifest, entry, manifest.updatedAt), operation: 'another.later' };
+  const noted = { ...withManifestEntry(manifest, entry, manifest.updatedAt), operation: 'another.later' };
   await putObject(clients.s3, name, JSON.stringify(noted), undefined, { signal });
 }
 

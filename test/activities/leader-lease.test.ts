@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findLiveLeader } from '../../activities/node/control-plane-queries.ts';
+import { findLiveKubernetesLeaseHolder } from '../../activities/node/control-plane-queries.ts';
 
 const lease = (holderIdentity: string, offMs: number) => ({
   spec: { holderIdentity, renewTime: new Date(Date.now() + offMs) },
 });
-const leaderAfter = (...reads: ReturnType<typeof lease>[]) => findLiveLeader(async () => reads.shift());
+const leaderAfter = (...reads: ReturnType<typeof lease>[]) =>
+  findLiveKubernetesLeaseHolder(async () => reads.shift());
 
 test('a leader is alive only while it renews its lease, regardless of clock skew', async () => {
   const cases = [-240_000, 240_000].flatMap((offMs) => {

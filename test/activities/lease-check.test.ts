@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, mock, suite, test } from 'node:test';
-import { FENCE_CHECK_TTL_MS, createLeaseCheck } from '../../activities/cloud/fences.ts';
+import { FENCE_CHECK_TTL_MS, createZoneLockCheck } from '../../activities/cloud/fences.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import type { CurrentLease } from '../../domain/lock/leases.ts';
 
@@ -18,7 +18,7 @@ suite('the lease check before a mutation', () => {
   afterEach(() => mock.timers.reset());
 
   const leaseCheckFor = (carried: Lease) =>
-    createLeaseCheck(async () => {
+    createZoneLockCheck(async () => {
       const { now } = store;
       store.reads += 1;
       mock.timers.tick(store.takesMs.shift() ?? 0);

@@ -3,7 +3,10 @@ import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/clien
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { tagMutations } from '../../activities/zone/update-mutations.ts';
-import { LoadBalancerPorts, activeTargetsOf } from '../../activities/cloud/aws/load-balancer-ports.ts';
+import {
+  LoadBalancerPorts,
+  nonDrainingTargetAddresses,
+} from '../../activities/cloud/aws/load-balancer-ports.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import { findLeftovers } from '../../activities/zone/sweep-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
@@ -89,7 +92,7 @@ suite('the load balancer handler', () => {
     for (let times = 0; times < 2; times++) await runner().effect.amend?.(known, next, [plan], { signal });
     await retryActivity(() => runner().ready({ ...input, known }));
     const ports = await portsOf(known.id);
-    assert.deepEqual(ports.map((one) => `${activeTargetsOf(one).join()}:${one.port}`).toSorted(), [
+    assert.deepEqual(ports.map((one) => `${nonDrainingTargetAddresses(one).join()}:${one.port}`).toSorted(), [
       '172.16.0.11:6379',
       '172.16.0.11:80',
     ]);

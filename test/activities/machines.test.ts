@@ -19,7 +19,7 @@ import {
 import { CreateRoleCommand, GetRolePolicyCommand } from '@aws-sdk/client-iam';
 import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { saveConsoleOutput } from '../../activities/image/bake-mutations.ts';
-import { tagList } from '../../activities/cloud/aws/tags.ts';
+import { toAwsTagList } from '../../activities/cloud/aws/tags.ts';
 import {
   elasticIpAssociationHandler,
   elasticIpHandler,
@@ -119,7 +119,7 @@ suite('resource handlers for machines', () => {
         Version: '2012-10-17',
         Statement: [{ Effect: 'Allow', Principal: { AWS: '*' }, Action: 'sts:AssumeRole' }],
       }),
-      Tags: tagList(ownerTags(input.owner, 1)),
+      Tags: toAwsTagList(ownerTags(input.owner, 1)),
     });
     await cloud.clients.iam.send(command);
     await assert.rejects(role.create(input), { type: 'ForeignResource' });

@@ -33,7 +33,7 @@ import {
   vpcHandler,
 } from '../../activities/network/vpc-handlers.ts';
 import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
-import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
+import { createActivitiesForResourceKind } from '../../activities/runtime/handler-activities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -194,7 +194,7 @@ suite('resource handlers for the network', () => {
       },
     };
     const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.12.0/23' }, lease: { none: 'test' } };
-    const { 'vpc.create': create } = handlerActivities('vpc', interrupted, SETTINGS);
+    const { 'vpc.create': create } = createActivitiesForResourceKind('vpc', interrupted, SETTINGS);
     const created = await environment.run(() =>
       (create as (given: typeof input) => Promise<{ id: string }>)(input),
     );

@@ -25,7 +25,7 @@ import {
   DEREGISTERED_ANNOTATION,
 } from '../../domain/discovery/values.ts';
 import { OUT_OF_SERVICE_TAINT } from '../../domain/resources/node-out-of-service.ts';
-import { blockedPodsKey } from '../../domain/zone/kubernetes/drain.ts';
+import { blockedPodsFingerprint } from '../../domain/zone/kubernetes/drain.ts';
 import { createEvictionRules } from './eviction-rules.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { DRAIN_CASES } from './drain-cases.ts';
@@ -229,7 +229,7 @@ suite('draining a node', () => {
       /waiting for 1 pod to .*The disruption budget b/,
     );
     const result = await drain({ ...target, known: unknown }, { age: 30_000 });
-    const known = { ready: false, blocked: blockedPodsKey(result.blocked) };
+    const known = { ready: false, blocked: blockedPodsFingerprint(result.blocked) };
     await assert.rejects(drain({ ...target, known }, { age: 30_000 }), { type: 'NotYet' });
     const gone = { state: 'gone', ready: false, blocked: [] };
     assert.deepEqual(await drain({ ...target, uid: 'of-another' }), gone);

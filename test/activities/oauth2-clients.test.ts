@@ -15,7 +15,7 @@ import {
 import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
-import { machineKeys } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { oauth2Client, OAUTH2_REGISTRATIONS_PREFIX } from '../../domain/services/spec/oauth2.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
@@ -72,7 +72,7 @@ suite('OAuth 2.0 clients of services', () => {
     const root = makeRoot(machineConfig('worker'));
     t.after(() => root.remove());
     const store: MachineStore = {
-      keys: machineKeys(`${roleId}:${instanceId}`),
+      keys: zoneStoreKeysOfMachine(`${roleId}:${instanceId}`),
       get: async (key) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text,
       put: async (key, text) =>
         void (await putObject(cloud.clients.s3, { bucket, key }, text, undefined, { signal })),

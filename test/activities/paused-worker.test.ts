@@ -10,8 +10,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { FENCE_CHECK_TTL_MS } from '../../activities/cloud/fences.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { putObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
-import { fenceKey, type Fence } from '../../domain/lock/fence.ts';
-import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
+import { zoneLockDocumentKey, type Fence } from '../../domain/lock/fence.ts';
+import { storePrefixesWrittenByMachines } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -33,7 +33,7 @@ const CALLS: readonly ActivityCall[] = [
   { activity: 'record.write', input: { operation: 'roll.1', content: { outcome: 'done' } } },
   {
     activity: 'store.purge',
-    input: { zone: 'zone03', prefixes: machineStorePrefixes('zone03', activeZone().made) },
+    input: { zone: 'zone03', prefixes: storePrefixesWrittenByMachines('zone03', activeZone().made) },
   },
   { activity: 'instances.reboot', input: { instanceIds: ['i-0123456789abcdef0'] } },
 ];
@@ -59,7 +59,7 @@ suite('a paused Temporal worker', () => {
     const manifest = { bucket: 'standing', key: manifestKey('zone03') };
     await putObject(cloud.clients.s3, manifest, JSON.stringify(activeZone()), undefined, { signal });
     proxy = await startProxy(new URL(cloud.front.url), (path, answer) => {
-      if (isHeld && path.includes(fenceKey(fence.zone))) held.push(answer);
+      if (isHeld && path.includes(zoneLockDocumentKey(fence.zone))) held.push(answer);
       else answer();
     });
     const { port } = proxy.address() as AddressInfo;
@@ -86,7 +86,7 @@ suite('a paused Temporal worker', () => {
   const snapshotState = async () => {
     const objects = await listObjectVersions(cloud.clients.s3, 'standing', '', signal);
     const things = (await cloud.front.get('inventory')) as readonly object[];
-    return JSON.stringify([objects.filter(({ key }) => key !== fenceKey(fence.zone)), things]);
+    return JSON.stringify([objects.filter(({ key }) => key !== zoneLockDocumentKey(fence.zone)), things]);
   };
 
   /** Pauses the worker while its valid fence reads are in flight, takes its lock away, and asserts that nothing changes. */

@@ -5,8 +5,8 @@ import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { nodeCordonHandler } from '../../activities/node/node-handlers.ts';
 import { servicePlacementHandler } from '../../activities/service/definition-handlers.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { groupLabels, placementLabel } from '../../domain/zone/spec/node-labels.ts';
-import { placeService, placeOnRemainingWorkers } from '../../domain/services/plan/placement.ts';
+import { labelsForSchedulingGroups, servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
+import { placeService, placementAfterNodeRemoval } from '../../domain/services/plan/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { handlerRunner, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
@@ -26,7 +26,7 @@ suite('placement', () => {
     plane = await startControlPlane();
     for (const { instanceId, availabilityZone, groups, machine } of workers) {
       const labels = {
-        ...groupLabels(groups),
+        ...labelsForSchedulingGroups(groups),
         'topology.kubernetes.io/zone': availabilityZone,
         'zonewright.dev/slot': machine.replace('worker-', ''),
       };
@@ -47,7 +47,7 @@ suite('placement', () => {
 
   /** Returns the instance ids of the nodes that a service may run on. */
   const placed = async (service: string): Promise<string[]> => {
-    const { items } = await api().core.listNode({ labelSelector: placementLabel(service) });
+    const { items } = await api().core.listNode({ labelSelector: servicePlacementLabelKey(service) });
     return items.map(({ metadata }) => metadata?.name?.split('.')[0] ?? '').toSorted();
   };
   const placements = () =>
@@ -64,7 +64,7 @@ suite('placement', () => {
     await placements().create(two);
     assert.deepEqual(await placed('web'), idsOf(second));
     const [some] = idsOf(second).filter((id) => !idsOf(first).includes(id));
-    const labels = { [placementLabel('web')]: null };
+    const labels = { [servicePlacementLabelKey('web')]: null };
     await api().core.patchNode({ name: nodeOf(some!), body: { metadata: { labels } } });
     await placements().delete(two);
     await placements().delete(two);
@@ -79,7 +79,7 @@ suite('placement', () => {
     await placements().create({ owner: uniqueOwner(), plan: { service: 'api', placement } });
     await placements().create({ owner: uniqueOwner(), plan: { service: 'all', placement: everywhere } });
     const [instanceId = ''] = idsOf(placement);
-    const next = placeOnRemainingWorkers(
+    const next = placementAfterNodeRemoval(
       'api',
       placement,
       workers.filter((worker) => worker.instanceId !== instanceId),

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
-import { probeInstance } from '../../activities/service/probe-instance.ts';
+import { probeServiceInstance } from '../../activities/service/probe-instance.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { createServerKeyPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
@@ -25,7 +25,7 @@ test('probes a TLS instance over TLS without verifying its certificate', async (
   const { port } = server.address() as AddressInfo;
   const probe = (path: string, more = {}) => {
     const health = { type: 'http', port, path, intervalSeconds: 1, timeoutSeconds: 5, failures: 1 } as const;
-    return probeInstance('127.0.0.1', { ...health, ...more }, t.signal);
+    return probeServiceInstance('127.0.0.1', { ...health, ...more }, t.signal);
   };
   assert.equal(await probe('/healthy', { secure: true }), undefined);
   assert.equal(await probe('/unhealthy', { secure: true }), '/unhealthy returned HTTP 503');

@@ -3,7 +3,7 @@ import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { readEnvironment } from '../../activities/cloud/store/environment.ts';
+import { readEnvironmentDnsState } from '../../activities/cloud/store/environment.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import {
   changeDnsRecords,
@@ -119,7 +119,7 @@ suite('promotion', () => {
     });
     await hold('');
     await note('two', 'zone03');
-    const { record } = (await readEnvironment(s3, bucket, signal)) ?? {};
+    const { record } = (await readEnvironmentDnsState(s3, bucket, signal)) ?? {};
     assert.deepEqual([record?.promoted, record?.promotion?.operation], ['zone02', 'two']);
   });
 

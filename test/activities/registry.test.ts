@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import { createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { ResourceHandlers } from '../../activities/runtime/handler-types.ts';
 import {
@@ -33,7 +33,9 @@ suite('the activity registry', () => {
   const hosted = {
     aws: Object.keys(createActivities(clients, settings)),
     pki: Object.keys(createPkiActivities(clients, settings)),
-    zone: Object.keys(createZoneActivities(access, { ...settings, permits: cachedLeaseChecks(undefined) })),
+    zone: Object.keys(
+      createZoneActivities(access, { ...settings, permits: createZoneLockCheckCache(undefined) }),
+    ),
   };
 
   test('registers the four activities of every resource kind on exactly one task queue, by privilege', () => {

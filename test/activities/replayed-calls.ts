@@ -7,12 +7,12 @@ import * as iam from '@aws-sdk/client-iam';
 import * as route53 from '@aws-sdk/client-route-53';
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Clients } from '../../activities/cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { RecordedCall } from '../../activities/cloud/aws/recording.ts';
 import { startCloud } from './emulator.ts';
 
 /** S3 and KMS are omitted, because their payloads are not recorded. */
-const PACKAGES: Readonly<Record<string, readonly [client: keyof Clients, commands: object]>> = {
+const PACKAGES: Readonly<Record<string, readonly [client: keyof WorkerAwsClients, commands: object]>> = {
   EC2: ['ec2', ec2],
   IAM: ['iam', iam],
   Route53: ['route53', route53],
@@ -26,7 +26,7 @@ const READ_TIMEOUT_MS = 10_000;
 /** @returns a line for each response that differs from the recorded one */
 export async function replayCalls(
   calls: readonly RecordedCall[],
-  clients: Clients,
+  clients: WorkerAwsClients,
   readTimeoutMs = READ_TIMEOUT_MS,
 ): Promise<string[]> {
   const ids = new Map<string, string>();

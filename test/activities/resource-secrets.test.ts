@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
@@ -20,23 +20,23 @@ import { generateKey, createSigningRequest } from '../../agents/host/key-pairs.t
 import { prepareZoneSpecForUpdate } from '../../clients/credentials-in-files.ts';
 import { uploadResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
 import {
-  plannedResources,
+  initialResourcesForPlan,
   renderInitialResources,
   uploadInitialResources,
   withoutSecretValues,
   type RenderedResourceEntry,
 } from '../../clients/zones/initial-resources.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
-import { machineKeys } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { RESOURCE_SECRETS_ID, resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
-import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
-import { GateSecrets } from '../../workers/gate-secrets.ts';
-import { signRenewalRequests } from '../../workers/renewals.ts';
+import { MetricGateSecrets } from '../../workers/gate-secrets.ts';
+import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
@@ -82,16 +82,16 @@ const sourcesWith = (password: string) =>
 
 let cloud: Cloud;
 let plane: ControlPlane;
-let pki: Clients;
+let pki: WorkerAwsClients;
 let border: Awaited<ReturnType<typeof createRecordedMachines>>[number];
 let rendered: RenderedResourceEntry[];
 
 const read = async (key: string) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text;
 const put = async (key: string, text: string) =>
   void (await putObject(cloud.clients.s3, { bucket, key }, text, undefined, { signal }));
-const borderKeys = () => machineKeys(`${border.plan.roleId}:${border.plan.instanceId}`);
+const borderKeys = () => zoneStoreKeysOfMachine(`${border.plan.roleId}:${border.plan.instanceId}`);
 const newReader = () =>
-  new GateSecrets(async () => ({ keys: borderKeys(), get: read, put }), RESOURCE_SECRETS_ID);
+  new MetricGateSecrets(async () => ({ keys: borderKeys(), get: read, put }), RESOURCE_SECRETS_ID);
 
 async function changeManifest(changes: Partial<ZoneManifest>): Promise<ZoneManifest> {
   const { manifest } = await readManifestOrThrow(
@@ -115,7 +115,7 @@ before(async () => {
   await cloud.bucket(bucket);
   const place = { region: REGION, accountId: ACCOUNT, bucket };
   const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
-  await createWorkerRoles(own, place);
+  await createIamRolesForTemporalWorkers(own, place);
   const aws = { ...own, roles: workerRoleArns(place) };
   pki = createAwsClients({ ...awsConnectionOf({ aws }, 'pki'), requestTimeoutMs: 60_000 });
 
@@ -146,7 +146,7 @@ after(async () => {
 
 test('the plan does not depend on the values of Secrets, whether given or random', async () => {
   const other = await renderInitialResources(sourcesWith('another'), folder, helm);
-  assert.deepEqual(plannedResources(other, {}), plannedResources(rendered, {}));
+  assert.deepEqual(initialResourcesForPlan(other, {}), initialResourcesForPlan(rendered, {}));
   assert.notEqual(other[0]?.secrets, rendered[0]?.secrets);
 });
 
@@ -162,7 +162,7 @@ test('an unchanged zone file matches a stored spec whose chart values were withh
 
 test('a Secret reaches Kubernetes without its value appearing in the zone store or in Temporal payloads', async () => {
   const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
-  const facts = zoneFacts({ resources: plannedResources(rendered, {}) });
+  const facts = zoneFacts({ resources: initialResourcesForPlan(rendered, {}) });
   await uploadResourceSecrets(cloud.clients, bucket, zone, rendered);
   await uploadInitialResources(cloud.clients, bucket, rendered);
   await changeManifest({ state: 'creating', facts });
@@ -182,7 +182,7 @@ test('a Secret reaches Kubernetes without its value appearing in the zone store 
       payloads.push(ref, outcome);
       if (!(outcome instanceof Error)) return 'applied';
       if (outcome.nonRetryable === true || Date.now() > until) return outcome.message;
-      assert.deepEqual((await signRenewalRequests(pki, bucket, signal)).problems, []);
+      assert.deepEqual((await signCertificateRenewalRequests(pki, bucket, signal)).problems, []);
     }
   };
   await sleep(1_000); // S3 times are whole seconds, and the request must be later than the certificates

@@ -18,9 +18,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { fetch } from 'undici';
 import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
-import { apiServerPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { objectsApi } from '../../activities/cloud/kubernetes/objects-api.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
+import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { storedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { renderInitialResources } from '../../clients/zones/initial-resources.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -39,7 +39,7 @@ const { signal } = new AbortController();
 const stored = new Map<string, string>();
 const store = createServer(({ url = '' }, response) => response.end(stored.get(url.replace(/\?.*/, ''))));
 let plane: ControlPlane;
-let clients: Clients;
+let clients: WorkerAwsClients;
 
 interface WatchedObject {
   readonly kind: string;
@@ -117,7 +117,7 @@ before(async () => {
 async function watch(path: string): Promise<void> {
   const { kubernetes } = plane.access;
   const answer = await fetch(`${kubernetes.server}${path}?watch=true`, {
-    dispatcher: apiServerPool(kubernetes),
+    dispatcher: apiServerConnectionPool(kubernetes),
   });
   // The watch cache of a new kind is not ready immediately.
   if (answer.status === 429)
@@ -342,9 +342,12 @@ test('applies a CRD larger than a megabyte and then its objects, even if a built
   write({ 'large.json': `${large}\n${jsonThing('first', '{"field6999": "last"}').replace('Thing', 'Job')}` });
   await apply({ path: 'large.json', namespace: '1st' });
   const ref = { apiVersion: 'example.com/v1', kind: 'Job', name: 'first', namespace: '1st' };
-  assert.partialDeepStrictEqual(await objectsApi(plane.access.kubernetes, signal).read(ref), {
-    spec: { field6999: 'last' },
-  });
+  assert.partialDeepStrictEqual(
+    await createKubernetesObjectClient(plane.access.kubernetes, signal).read(ref),
+    {
+      spec: { field6999: 'last' },
+    },
+  );
 });
 
 test('keeps the labels of a namespace that an earlier entry created', async () => {

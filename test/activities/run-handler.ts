@@ -1,8 +1,8 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
-import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
+import type { InputWithZoneLockLease } from '../../activities/runtime/wrappers.ts';
+import { createActivitiesForResourceKind } from '../../activities/runtime/handler-activities.ts';
 import type { FoundResource } from '../../activities/cloud/aws/found.ts';
 import type {
   HandlerSettings,
@@ -50,11 +50,11 @@ export function handlerRunner<K extends Kind>(
   effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings = SETTINGS,
 ) {
-  type Input = HandlerInput<K> & Partial<LeasedInput>;
-  const activities = handlerActivities(kind, effect, { permits: allowAll, ...settings }) as Record<
-    string,
-    (input: HandlerInput<K> & LeasedInput) => Promise<unknown>
-  >;
+  type Input = HandlerInput<K> & Partial<InputWithZoneLockLease>;
+  const activities = createActivitiesForResourceKind(kind, effect, {
+    permits: allowAll,
+    ...settings,
+  }) as Record<string, (input: HandlerInput<K> & InputWithZoneLockLease) => Promise<unknown>>;
   const call = (verb: string) => async (input: Input, attempt?: Attempt) =>
     inActivity(async () => activities[`${kind}.${verb}`]?.({ lease: { none: 'test' }, ...input }), attempt);
   return {

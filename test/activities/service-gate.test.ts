@@ -5,7 +5,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { asQueries } from '../../activities/runtime/wrappers.ts';
+import { asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { metricGateQueries } from '../../activities/service/metric-gate-queries.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
@@ -25,7 +25,7 @@ suite('a metric gate', () => {
     token: 't0ken',
     lines: 'one\ntwo',
   };
-  const queries = asQueries(metricGateQueries({ gateSecret: async (name) => SECRETS[name] }));
+  const queries = asReadOnlyActivities(metricGateQueries({ gateSecret: async (name) => SECRETS[name] }));
 
   async function serve(t: TestContext, listener: RequestListener): Promise<string> {
     const server = createServer(listener).listen(0, '127.0.0.1');

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { DecryptCommand } from '@aws-sdk/client-kms';
 import { GetObjectCommand, ListObjectVersionsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
@@ -23,7 +23,7 @@ import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
-import { machineKeys } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { SIGN_IN_SECRET_ID } from '../../domain/machines/sign-in.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { credentialAndSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
@@ -33,9 +33,9 @@ import {
   storedSecretSchema,
 } from '../../domain/services/state/secret-versions.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
-import { GateSecrets } from '../../workers/gate-secrets.ts';
-import { signRenewalRequests } from '../../workers/renewals.ts';
+import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import { MetricGateSecrets } from '../../workers/gate-secrets.ts';
+import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { machineConfig, makeRoot, profileIds } from '../agents/machine-fixture.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runWithEnv } from '../cli/in-process.ts';
@@ -53,13 +53,13 @@ const { signal } = new AbortController();
 suite('service secrets', () => {
   let cloud: Cloud;
   let worker: Awaited<ReturnType<typeof createRecordedMachines>>[number];
-  const roles: Partial<Record<'aws' | 'pki', Clients>> = {};
+  const roles: Partial<Record<'aws' | 'pki', WorkerAwsClients>> = {};
 
   before(async () => {
     cloud = await startCloud();
     await cloud.bucket(bucket);
     const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
-    await createWorkerRoles(own, place);
+    await createIamRolesForTemporalWorkers(own, place);
     for (const role of ['aws', 'pki'] as const) {
       const aws = { ...own, roles: workerRoleArns(place) };
       roles[role] = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
@@ -124,7 +124,7 @@ suite('service secrets', () => {
     const key = await ensureKey(files.files, '/etc/any', 'root');
     files.remove();
     for (const id of profileIds(role))
-      await put(machineKeys(`${roleId}:${instanceId}`).request(id), createSigningRequest(key, id));
+      await put(zoneStoreKeysOfMachine(`${roleId}:${instanceId}`).request(id), createSigningRequest(key, id));
     const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
     await recordCertificates(
       cloud,
@@ -159,7 +159,7 @@ suite('service secrets', () => {
   }
 
   const storeOf = ({ roleId, instanceId }: typeof worker.plan): MachineStore => ({
-    keys: machineKeys(`${roleId}:${instanceId}`),
+    keys: zoneStoreKeysOfMachine(`${roleId}:${instanceId}`),
     get: read,
     put: async (key, text) => void (await put(key, text)),
     putSealed: () => assert.fail('unexpected putSealed'),
@@ -260,7 +260,7 @@ suite('service secrets', () => {
     const secrets = new ServiceSecrets({ files: root.files, store, pods });
     await sleep(1_000); // S3 timestamps have a resolution of one second
     await secrets.round();
-    const renewed = await signRenewalRequests(roles.pki ?? assert.fail(), bucket, signal);
+    const renewed = await signCertificateRenewalRequests(roles.pki ?? assert.fail(), bucket, signal);
     assert.match(
       renewed.problems.join(),
       /Cannot deliver the secrets of "web": "db-password" of version "0+" is not in the zone store/,
@@ -326,7 +326,7 @@ suite('service secrets', () => {
     const border = await createZone(8, 'border');
     const strategy = { gate: { ...gate, auth: { secret: 'metrics' } } };
     await recordServices(cloud, bucket, 'zone08', { web: 'i-0' }, { strategy, secrets: ['db-password'] }, {});
-    const secrets = new GateSecrets(async () => storeOf(border.plan));
+    const secrets = new MetricGateSecrets(async () => storeOf(border.plan));
     for (const [now, value] of [
       [0, 'before the rotation'],
       [61_000, VALUE],
@@ -334,14 +334,14 @@ suite('service secrets', () => {
       await run('secret', 'set', 'metrics', '--file', file('value', value));
       await sleep(1_000); // S3 timestamps have a resolution of one second
       assert.equal(await secrets.read('metrics', now), undefined);
-      assert.deepEqual(await signRenewalRequests(roles.pki ?? assert.fail(), bucket, signal), {
+      assert.deepEqual(await signCertificateRenewalRequests(roles.pki ?? assert.fail(), bucket, signal), {
         signed: 1,
         problems: [],
       });
       assert.equal(await secrets.read('metrics', now), value);
       assert.equal(await secrets.read('db-password', now), undefined);
     }
-    const onWorker = new GateSecrets(async () => storeOf(worker.plan));
+    const onWorker = new MetricGateSecrets(async () => storeOf(worker.plan));
     await onWorker.read('metrics');
     await deliverMetricGateSecrets(roles.pki ?? assert.fail(), 'zone08', worker.plan, signal);
     assert.equal(await onWorker.read('metrics'), undefined);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
-import { openEtcd } from '../../activities/cloud/etcd/client.ts';
+import { connectToRespondingEtcdVoters } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { syncHostPortIngressIps } from '../../activities/cloud/kubernetes/worker-ports.ts';
 import { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
@@ -12,10 +12,10 @@ import {
   serviceScaleDownHandler,
   serviceDeregistrationHandler,
 } from '../../activities/service/rollout-handlers.ts';
-import { asQueries } from '../../activities/runtime/wrappers.ts';
+import { asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { listInstancePods, readStatefulSet } from '../../activities/service/stateful-sets.ts';
-import { definitionKey } from '../../domain/discovery/keys.ts';
+import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import { INSTANCE_NUMBER_LABEL, DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
@@ -43,7 +43,9 @@ suite('services on a real API server and etcd', () => {
   let plane: ControlPlane;
   before(async () => {
     plane = await startControlPlane();
-    await retryActivity(() => inActivity(async () => (await openEtcd(plane.access.discovery)).close()));
+    await retryActivity(() =>
+      inActivity(async () => (await connectToRespondingEtcdVoters(plane.access.discovery)).close()),
+    );
     await retryActivity(async () => {
       try {
         await api().core.readNamespace({ name: SERVICES_NAMESPACE });
@@ -57,7 +59,7 @@ suite('services on a real API server and etcd', () => {
   const api = () => connectKubernetes(plane.access.kubernetes, signal);
   /** Makes each attempt poll only once. */
   const singlePoll = () => ({ ...plane.access, attemptMs: 0 });
-  const queries = () => asQueries(serviceQueries(singlePoll()));
+  const queries = () => asReadOnlyActivities(serviceQueries(singlePoll()));
   const mutations = () => serviceMutations(singlePoll());
   const planOf = (service: string, generation: number, first: number, keep = 0) => ({
     service,
@@ -81,7 +83,7 @@ suite('services on a real API server and etcd', () => {
     numbers: readonly number[],
     router?: { revision?: number; drained?: number },
   ) {
-    const client = await openEtcd(plane.access.discovery);
+    const client = await connectToRespondingEtcdVoters(plane.access.discovery);
     try {
       await client.delete().prefix(`/services/${service}/hosts/`);
       await client.put(`/services/${service}/scheme`).value('http');
@@ -98,7 +100,7 @@ suite('services on a real API server and etcd', () => {
     }
   }
   async function write(key: string, value: string | undefined) {
-    const client = await openEtcd(plane.access.discovery);
+    const client = await connectToRespondingEtcdVoters(plane.access.discovery);
     await (value === undefined ? client.delete().key(key).exec() : client.put(key).value(value).exec());
     client.close();
   }
@@ -243,7 +245,7 @@ suite('services on a real API server and etcd', () => {
     await createPods('stolen', 1, [1, 2]);
     const instances = { service: 'stolen', generation: 1, first: 1, count: 2, atLeast: 2 };
     await route('stolen', [1, 2]);
-    await write(definitionKey('stolen'), '{"scheme":"http","port":80}');
+    await write(routingDefinitionKey('stolen'), '{"scheme":"http","port":80}');
     const announced = () => inActivity(() => queries()['service.announced'](instances));
     await announced();
     await write('/services/stolen/hosts/2', '10.0.9.2:80');
@@ -344,7 +346,7 @@ suite('services on a real API server and etcd', () => {
 
   test('does not treat an unreadable service definition as a missing one', async () => {
     await withDiscoveryEtcd(plane.access.discovery, async (client) => {
-      await client.put(definitionKey('torn')).value('{"scheme":');
+      await client.put(routingDefinitionKey('torn')).value('{"scheme":');
     });
     const describe = inActivity(() => queries()['service.look']({ service: 'torn' }));
     await assert.rejects(describe, { type: 'InvalidInput', message: /definition ".*torn"/ });
@@ -386,7 +388,7 @@ suite('services on a real API server and etcd', () => {
       /until HAProxy routers load the definition of "shop": the border agent has not written/,
     );
     const reason = 'port 5432 is that of service "old"';
-    await write('/projector/problems', JSON.stringify([{ key: definitionKey('shop'), reason }]));
+    await write('/projector/problems', JSON.stringify([{ key: routingDefinitionKey('shop'), reason }]));
     await write('/services/shop/names/0', 'all.example.com');
     await assert.rejects(reached(), /the definition of "shop": port 5432 is that of service "old"/);
     await write('/services/shop/host_port', '5432');

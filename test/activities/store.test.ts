@@ -11,11 +11,11 @@ import { bakeMutations } from '../../activities/image/bake-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
-import { seal } from '../../activities/cloud/store/sealing.ts';
+import { encryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
 import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
-import { machineCertificatesSchema, machineKeys } from '../../domain/machine-config.ts';
+import { machineCertificatesSchema, zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../domain/pki/authorities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
@@ -26,7 +26,7 @@ import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { signRenewalRequests } from '../../workers/renewals.ts';
+import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import {
   CREDENTIALS,
   FORMER_CREDENTIALS,
@@ -73,7 +73,9 @@ suite('resource handlers for the zone store', () => {
       requestTimeoutMs: 20_000,
     };
     const workers = [cloud.clients.kms, createAwsClients(settings).kms];
-    const asked = workers.flatMap((kms) => AUTHORITY_IDS.map((id) => seal(kms, 'a key', id, signal)));
+    const asked = workers.flatMap((kms) =>
+      AUTHORITY_IDS.map((id) => encryptWithKmsDataKey(kms, 'a key', id, signal)),
+    );
     await Promise.all(asked);
     assert.ok((await callsOf('CreateKey')) <= workers.length);
     const things = (await cloud.front.get('inventory')) as readonly InventoryItem[];
@@ -183,7 +185,7 @@ suite('resource handlers for the zone store', () => {
     const [input] = await createRecordedMachines(cloud, bucket, 6, 'worker', 1);
     assert.ok(input);
     const { plan } = input;
-    const keys = machineKeys(`${plan.roleId}:${plan.instanceId}`);
+    const keys = zoneStoreKeysOfMachine(`${plan.roleId}:${plan.instanceId}`);
     const [first = '', ...others] = profileIds('worker');
     await put(keys.request(first), signingRequest());
     await assert.rejects(certificates.create(input), (error: Error & { type?: string }) => {
@@ -203,7 +205,7 @@ suite('resource handlers for the zone store', () => {
     const name = `system:node:${plan.instanceId}.worker.zone.local`;
     assert.equal(kubelet.subject, `O=system:nodes\nCN=${name}`);
     // Renewal happens much later, after another operation has changed the zone.
-    const renewals = () => signRenewalRequests(cloud.clients, bucket, signal);
+    const renewals = () => signCertificateRenewalRequests(cloud.clients, bucket, signal);
     const serials = async () => (await certificates.describe(input))[0]?.ref.serials ?? [];
     await recordCertificates(cloud, input, ref);
     const before = await serials();
@@ -266,7 +268,7 @@ suite('resource handlers for the zone store', () => {
     const certificates = handlerRunner('machine-certificates', handler);
     const opened: string[] = [];
     for (const input of await createRecordedMachines(cloud, bucket, 8, 'director', 2)) {
-      const keys = machineKeys(`${input.plan.roleId}:${input.plan.instanceId}`);
+      const keys = zoneStoreKeysOfMachine(`${input.plan.roleId}:${input.plan.instanceId}`);
       const { privateKey } = generateKeyPairSync('rsa', {
         modulusLength: 2048,
         publicKeyEncoding: { type: 'spki', format: 'pem' },
@@ -291,7 +293,7 @@ suite('resource handlers for the zone store', () => {
     const [worker, other] = await createRecordedMachines(cloud, bucket, 9, 'worker', 2);
     assert.ok(worker && other);
     const { owner, plan } = worker;
-    const keys = machineKeys(`${plan.roleId}:${plan.instanceId}`);
+    const keys = zoneStoreKeysOfMachine(`${plan.roleId}:${plan.instanceId}`);
     const roles = [...profileIds('worker'), ...profileIds('border'), ...profileIds('director')];
     const csr = signingRequest();
     for (const id of new Set(roles)) await put(keys.request(id), csr);

@@ -14,12 +14,12 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
-import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import { createFencingTokenReader, createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { assertMayMutate, withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
-import { fenceKey, type Fence } from '../../domain/lock/fence.ts';
+import { zoneLockDocumentKey, type Fence } from '../../domain/lock/fence.ts';
 import { initialLockState, type LockState } from '../../domain/lock/leases.ts';
 import { writeCertificates } from './control-plane.ts';
 import { changeWithin, everyActivity, type Activity } from './every-activity.ts';
@@ -37,7 +37,7 @@ suite('a lease that another operation has taken over', () => {
     sent.push(`${request.method} ${new URL(request.url ?? '', 'http://cloud').pathname}`);
     response.end(JSON.stringify(taken));
   });
-  let clients: Clients;
+  let clients: WorkerAwsClients;
   let files: { readonly caFile: string; readonly certFile: string; readonly keyFile: string };
 
   before(async () => {
@@ -57,7 +57,7 @@ suite('a lease that another operation has taken over', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  const permits = () => cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
+  const permits = () => createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket));
   const isFenced = { name: 'Fenced', message: /"roll\.1" has lost its lock/ };
 
   test('every activity either checks its lease or is read-only', async () => {
@@ -71,7 +71,7 @@ suite('a lease that another operation has taken over', () => {
   });
 
   test('every AWS client checks the lease before a mutating request', async () => {
-    const changes: { readonly [Name in keyof Clients]: () => Promise<unknown> } = {
+    const changes: { readonly [Name in keyof WorkerAwsClients]: () => Promise<unknown> } = {
       ec2: () => clients.ec2.send(new TerminateInstancesCommand({ InstanceIds: ['i-0'] })),
       elb: () => clients.elb.send(new DeleteListenerCommand({ ListenerArn: 'arn' })),
       iam: () => clients.iam.send(new DeleteRoleCommand({ RoleName: 'role' })),
@@ -84,7 +84,7 @@ suite('a lease that another operation has taken over', () => {
     sent.length = 0;
     for (const [name, change] of Object.entries(changes))
       await assert.rejects(withMutationGuard(permits()(lease), change), isFenced, name);
-    assert.deepEqual(new Set(sent), new Set([`GET /${settings.bucket}/${fenceKey(lease.zone)}`]));
+    assert.deepEqual(new Set(sent), new Set([`GET /${settings.bucket}/${zoneLockDocumentKey(lease.zone)}`]));
   });
 
   test('the Kubernetes and etcd clients check the lease before a mutating request', async () => {

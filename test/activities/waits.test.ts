@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
@@ -66,7 +66,7 @@ const WAITS: readonly Wait[] = [
 ];
 
 let answer: { readonly status: number; readonly body: string };
-let clients: Clients;
+let clients: WorkerAwsClients;
 const server = createServer((request, response) => {
   request.resume().on('end', () => response.writeHead(answer.status).end(answer.body));
 });

@@ -10,7 +10,7 @@ import {
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { AssumeRoleCommand, GetCallerIdentityCommand } from '@aws-sdk/client-sts';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { isNotFound } from '../../activities/cloud/aws/errors.ts';
 import { roleHandler } from '../../activities/iam/role-handlers.ts';
 import { vpcHandler } from '../../activities/network/vpc-handlers.ts';
@@ -22,7 +22,7 @@ import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { permissionsBoundaryArn, workerRoleName } from '../../domain/aws/account-names.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { CLOUD_ROLES, controllerPolicyStatements, clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
-import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
 import {
   ACCOUNT,
@@ -46,13 +46,13 @@ const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';
 
 let cloud: Cloud;
-const workers: Partial<Record<WorkerRole, Clients>> = {};
+const workers: Partial<Record<WorkerRole, WorkerAwsClients>> = {};
 
 before(async () => {
   cloud = await startCloud();
   await cloud.bucket(place.bucket);
   const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
-  await createWorkerRoles(own, place);
+  await createIamRolesForTemporalWorkers(own, place);
   const aws = { ...own, roles: workerRoleArns(place) };
   for (const role of ['aws', 'pki'] as const)
     workers[role] = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
@@ -211,7 +211,7 @@ test('terminating an untagged instance is denied while it runs, and "not found" 
 
 suite('AWS calls other services as the caller', () => {
   const ofCluster = [{ Key: clusterTag(domain), Value: 'owned' }];
-  let controller: Clients;
+  let controller: WorkerAwsClients;
   let VpcId: string | undefined;
   let SubnetId: string;
   let KmsKeyId: string | undefined;

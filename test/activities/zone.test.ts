@@ -7,7 +7,7 @@ import { after, before, suite, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { etcdHealthMutations } from '../../activities/etcd/member-mutations.ts';
 import { initialResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
-import { objectQueries } from '../../activities/zone/initial-resource-queries.ts';
+import { kubernetesObjectQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from '../../activities/node/control-plane-queries.ts';
 import { probePodMutations } from '../../activities/node/probe-pod-mutations.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
@@ -156,7 +156,7 @@ suite("activities of a zone's Temporal worker", () => {
 
   test('applies objects of any kind idempotently and waits until they are ready', async () => {
     const mutations = initialResourceMutations(plane.access.kubernetes);
-    const queries = objectQueries(plane.access.kubernetes);
+    const queries = kubernetesObjectQueries(plane.access.kubernetes);
     const names = { plural: 'widgets', singular: 'widget', kind: 'Widget', listKind: 'WidgetList' };
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
     const versions = [{ name: 'v1', served: true, storage: true, schema }];

@@ -4,10 +4,15 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { systemdUnitsOf } from '../../agents/join/units.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { type Agent, discoveryUsers, nodeExecStart, agentSettingsFor } from '../../domain/machines/agent.ts';
+import {
+  type Agent,
+  discoveryEtcdUsersForMachine,
+  nodeJsAgentExecStartLine,
+  agentSettingsFor,
+} from '../../domain/machines/agent.ts';
 import {
   machineConfigSchema,
-  machineConfigSchemaOf,
+  buildMachineConfigSchema,
   readAgentSettings,
 } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
@@ -31,7 +36,7 @@ const tides: Agent = {
       return { authority: 'discovery', commonName: user.name, user };
     },
   },
-  unit: { description: 'Tides at this node', service: [nodeExecStart('tides'), 'Restart=always'] },
+  unit: { description: 'Tides at this node', service: [nodeJsAgentExecStartLine('tides'), 'Restart=always'] },
 };
 const agents = { ...AGENTS, tides };
 const { instanceId, privateIp } = nodeFacts();
@@ -78,7 +83,7 @@ test('an agent gets a certificate that authenticates it as a discovery etcd user
     [profile?.id, profile?.commonName, profile?.path, profile?.owner],
     ['discovery-tides', `tides:${instanceId}`, '/etc/zonewright/pki/discovery-tides', 'zonewright-tides'],
   );
-  const users = discoveryUsers({ instanceId, role: 'worker' }, agents);
+  const users = discoveryEtcdUsersForMachine({ instanceId, role: 'worker' }, agents);
   assert.equal(users['discovery-tides']?.name, profile?.commonName);
 });
 
@@ -89,7 +94,7 @@ test('only machines that run an agent receive its settings', () => {
     forwarding: { allow: [], deny: [] },
   };
   const input = { ...machineConfig('worker'), ...agentSettingsFor('worker', zone, agents) };
-  const config = machineConfigSchemaOf(agents).parse(input);
+  const config = buildMachineConfigSchema(agents).parse(input);
   assert.deepEqual(readAgentSettings(config, settings), { harbour: 'zone03-harbour' });
   assert.deepEqual(agentSettingsFor('director', zone, agents), {});
   assert.throws(() => machineConfigSchema.parse(input), /tides/);

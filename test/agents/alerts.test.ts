@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
-import { alertsFiles } from '../../agents/configs/alerts.ts';
+import { alertmanagerConfigFiles } from '../../agents/configs/alerts.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { ALERTMANAGER_FILES } from '../../domain/machines/alerts.ts';
@@ -44,7 +44,7 @@ const WITH_TEMPLATES =
 /** Starts Alertmanager with its unit's command and the configuration that the join writes for `alerts`. */
 async function startAlertmanager(t: TestContext, alerts: object): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-alerts-'));
-  const [file] = alertsFiles(border({ monitoring: true, alerts }), () => undefined);
+  const [file] = alertmanagerConfigFiles(border({ monitoring: true, alerts }), () => undefined);
   writeFileSync(join(folder, 'config.yml'), file!.text.replace('group_wait: 10s', 'group_wait: 0s'));
   const address = `127.0.0.1:${await findFreeLocalPort()}`;
   const [, ...args] = unitCommand('zonewright-alertmanager.service', {}).map((word) =>
@@ -97,10 +97,10 @@ test(
 
 test('the image’s receivers are the default, and no file is written without monitoring', () => {
   assert.deepEqual(
-    alertsFiles(border(), () => 'theirs'),
+    alertmanagerConfigFiles(border(), () => 'theirs'),
     [],
   );
-  const [file] = alertsFiles(border({ monitoring: true, alerts: [] }), (path) => `of ${path}`);
+  const [file] = alertmanagerConfigFiles(border({ monitoring: true, alerts: [] }), (path) => `of ${path}`);
   assert.match(file?.text ?? '', new RegExp(`of ${ALERTMANAGER_FILES.image}$`));
   assert.deepEqual([file?.mode, file?.owner], [0o600, ALERTMANAGER_FILES.user]);
 });

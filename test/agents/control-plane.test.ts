@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
-import { phaseReportSchema } from '../../domain/machine-config.ts';
+import { joinPhaseReportSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { DOMAIN, nodeFacts, requestsIn, SERVICE_CIDR, signRequests } from './machine-fixture.ts';
@@ -46,7 +46,7 @@ function insideNamespace(): void {
   test('the director becomes ready and reports it', { timeout: 120_000 }, async () => {
     const { store } = director;
     await director.join();
-    const report = phaseReportSchema.parse(JSON.parse(store.objects.get(store.keys.phase) ?? ''));
+    const report = joinPhaseReportSchema.parse(JSON.parse(store.objects.get(store.keys.phase) ?? ''));
     assert.equal(report.phase, 'ready');
     assert.match(store.objects.get(store.keys.serviceAccountPublicKey) ?? '', /BEGIN PUBLIC KEY/);
     assert.ok(![...store.objects.values()].some((text) => text.includes('PRIVATE KEY')));

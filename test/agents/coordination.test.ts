@@ -16,8 +16,8 @@ import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
-import { enforceCoordinationQuota } from '../../activities/service/coordination-quota.ts';
-import { deleteCoordinationData } from '../../activities/service/definitions.ts';
+import { enforceServiceEtcdQuotas } from '../../activities/service/coordination-quota.ts';
+import { deleteServiceEtcdUserAndKeys } from '../../activities/service/definitions.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
@@ -117,7 +117,7 @@ suite('coordination', () => {
       await assert.rejects(ledger.get(key).string(), /permission denied/);
     ledger.close();
     await runner.create(input);
-    await deleteCoordinationData(await operator(), 'ledger');
+    await deleteServiceEtcdUserAndKeys(await operator(), 'ledger');
     await assert.rejects(async () =>
       connectToDiscoveryEtcd(await userOf('ledger'), '/coordination/ledger/x'),
     );
@@ -139,12 +139,12 @@ suite('coordination', () => {
         .exec();
     // Overwriting one key stays within the quota, because the history is compacted.
     for (let at = 0; at < 80; at += 1) await write(hoarder, 'hoarder/again');
-    assert.deepEqual(await enforceCoordinationQuota(access), {});
+    assert.deepEqual(await enforceServiceEtcdQuotas(access), {});
     const { dbSizeInUse } = await root.maintenance.status();
     assert.ok(Number(dbSizeInUse) < 120 * 2 ** 20, dbSizeInUse);
 
     for (let at = 0; at < 64; at += 1) await write(hoarder, `hoarder/${at}`);
-    const { hoarder: found, ...others } = await enforceCoordinationQuota(access);
+    const { hoarder: found, ...others } = await enforceServiceEtcdQuotas(access);
     assert.ok(found);
     assert.deepEqual(others, {});
     await assert.rejects(write(hoarder, 'hoarder/more'), /permission denied/);
@@ -155,9 +155,9 @@ suite('coordination', () => {
 
     // Delete keys as an expiring lease or an operator would. One key less must not restore write access.
     await root.delete().key('/coordination/hoarder/0').exec();
-    assert.deepEqual(await enforceCoordinationQuota(access), { hoarder: found });
+    assert.deepEqual(await enforceServiceEtcdQuotas(access), { hoarder: found });
     await root.delete().prefix('/coordination/hoarder/').exec();
-    assert.deepEqual(await enforceCoordinationQuota(access), {});
+    assert.deepEqual(await enforceServiceEtcdQuotas(access), {});
     await write(hoarder, 'hoarder/again');
     const after = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.doesNotMatch(routingProblems(after).join(), /hoarder/);

@@ -15,11 +15,11 @@ import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
   ROUTING_CHANGED_KEY,
   agentLivenessKey,
-  definitionKey,
+  routingDefinitionKey,
   staleRoutesKey,
   ROUTING_PROBLEMS_KEY,
   instanceRegistrationKey,
-  routerKey,
+  routerReportKey,
 } from '../../domain/discovery/keys.ts';
 import { parseHaproxyServers } from '../../domain/discovery/haproxy-servers.ts';
 import {
@@ -28,7 +28,7 @@ import {
   type RouterReport,
 } from '../../domain/discovery/values.ts';
 import { inActivity, retryActivity } from '../activities/run-handler.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { BORDER, nodeOf, TestDiscovery, type WorkerName } from './discovery-fixture.ts';
 import { eventually, startUppercaseServer, TestBorder, TestInstance } from './router-fixture.ts';
@@ -59,7 +59,7 @@ suite('discovery', { timeout: 240_000 }, () => {
 
   const define = (service: string, definition: Partial<RoutingDefinition> = {}) =>
     root
-      .put(definitionKey(service))
+      .put(routingDefinitionKey(service))
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
   const register = (name: WorkerName, service: string, number: number, address: string) =>
     nodes[name]
@@ -68,7 +68,7 @@ suite('discovery', { timeout: 240_000 }, () => {
   const deregister = (name: WorkerName, service: string, number: number) =>
     nodes[name].delete().key(instanceRegistrationKey(nodeOf(name), service, number));
   const report = async (): Promise<RouterReport | undefined> => {
-    const text = await root.get(routerKey(BORDER)).string();
+    const text = await root.get(routerReportKey(BORDER)).string();
     return text === null ? undefined : routerReportSchema.parse(JSON.parse(text));
   };
   /** Returns the revision of the last change to a service's hosts. */
@@ -116,7 +116,7 @@ suite('discovery', { timeout: 240_000 }, () => {
   const used: string[] = [];
   afterEach(async () => {
     for (const service of used.splice(0)) {
-      await root.delete().key(definitionKey(service));
+      await root.delete().key(routingDefinitionKey(service));
       for (const name of ['a', 'b'] as const)
         await nodes[name].delete().prefix(`/nodes/${nodeOf(name)}/${service}/`);
       await eventually(async () => Object.keys(await hosts(service)).length === 0, `${service} is gone`);
@@ -154,7 +154,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       '/services/web/scheme',
       '/members/x',
       '/definitions/web',
-      routerKey(BORDER),
+      routerReportKey(BORDER),
       ROUTING_PROBLEMS_KEY,
     ]) {
       await assert.rejects(a.put(key).value('x').exec(), denied, key);
@@ -171,15 +171,20 @@ suite('discovery', { timeout: 240_000 }, () => {
   test('the projector and the router can write only their own keys', async () => {
     const open = async (id: string) => {
       const { connectToDiscoveryEtcd } = await import('../../agents/discovery/client.ts');
-      const key = id === 'discovery-router' ? routerKey(BORDER) : ROUTING_PROBLEMS_KEY;
+      const key = id === 'discovery-router' ? routerReportKey(BORDER) : ROUTING_PROBLEMS_KEY;
       return connectToDiscoveryEtcd(await discovery.access('border', BORDER, id), key);
     };
     const [projector, router] = [await open('discovery-projector'), await open('discovery-router')];
     const denied = /permission denied/;
     try {
-      for (const key of ['/nodes/x/web/1', '/members/x', '/definitions/x', routerKey(BORDER)])
+      for (const key of ['/nodes/x/web/1', '/members/x', '/definitions/x', routerReportKey(BORDER)])
         await assert.rejects(projector.put(key).value('x').exec(), denied, key);
-      for (const key of ['/services/web/hosts/1', '/nodes/x/web/1', ROUTING_PROBLEMS_KEY, routerKey('i-0')])
+      for (const key of [
+        '/services/web/hosts/1',
+        '/nodes/x/web/1',
+        ROUTING_PROBLEMS_KEY,
+        routerReportKey('i-0'),
+      ])
         await assert.rejects(router.put(key).value('x').exec(), denied, key);
       await assert.rejects(router.getAll().prefix('/nodes/').exec(), denied);
     } finally {
@@ -315,7 +320,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       let old = await start(0);
       await put(0, old);
       await routed('web', numbers(0));
-      const load = startLoad({
+      const load = startHttpLoadGenerator({
         url: `http://127.0.0.1:${border.httpPort}/`,
         host: 'web.x',
         rate: 250,
@@ -452,7 +457,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await define('web');
     await register('a', 'web', 1, '127.0.1.1:80');
     await routed('web', [1]);
-    const reports = async () => Number((await root.get(routerKey(BORDER)).exec()).kvs[0]?.version);
+    const reports = async () => Number((await root.get(routerReportKey(BORDER)).exec()).kvs[0]?.version);
     await sleep(4_000);
     const before = await reports();
     await sleep(3_000);
@@ -500,7 +505,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await routed('web', [1]);
     await border.stopAgents();
     // Delete everything in one transaction, to imitate the empty etcd of a replacement director.
-    const gone = [definitionKey('web'), ROUTING_CHANGED_KEY].map((key) => ({ key: Buffer.from(key) }));
+    const gone = [routingDefinitionKey('web'), ROUTING_CHANGED_KEY].map((key) => ({ key: Buffer.from(key) }));
     const services = { key: Buffer.from('/services/'), range_end: Buffer.from('/services0') };
     const success = [...gone, services].map((request_delete_range) => ({ request_delete_range }));
     await root.kv.txn({ compare: [], failure: [], success });
@@ -510,7 +515,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await define('web');
     await routed('web', [1]);
     // A route that the projector deletes is still removed.
-    await root.delete().key(definitionKey('web'));
+    await root.delete().key(routingDefinitionKey('web'));
     await eventually(async () => (await httpGet('web.x')).status === 404, 'web is no longer routed');
     one.die();
   });

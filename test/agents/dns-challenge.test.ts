@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { CreateHostedZoneCommand, ListResourceRecordSetsCommand } from '@aws-sdk/client-route-53';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
-import { newAccountKey, orderCertificate } from '../../agents/https/lego.ts';
+import { generateAcmeAccountKey, orderCertificate } from '../../agents/https/lego.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { renderNameServerFiles } from '../../sandbox/dns/zone-file.ts';
@@ -87,7 +87,7 @@ test(
       contact: 'ops@example.test',
       directory: acme.directory,
       authority: acme.authority,
-      accountKey: newAccountKey(),
+      accountKey: generateAcmeAccountKey(),
       program: await obtainToolByName('lego'),
       signal: new AbortController().signal,
     });

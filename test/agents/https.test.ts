@@ -15,22 +15,22 @@ import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { orderCertificate } from '../../agents/https/lego.ts';
-import { runPublicCertificates, type CertificateAgentOptions } from '../../agents/https/run.ts';
+import { runPublicCertificateAgent, type CertificateAgentOptions } from '../../agents/https/run.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import {
   agentLivenessKey,
-  definitionKey,
+  routingDefinitionKey,
   DEFINITIONS_PREFIX,
   CERTIFICATE_STATUS_PREFIX,
   RECENTLY_RENEWED_PREFIX,
   CERTIFICATE_ORDER_LOCK_KEY,
   instanceRegistrationKey,
-  routerKey,
+  routerReportKey,
 } from '../../domain/discovery/keys.ts';
 import type { RoutingDefinition, PublicCertificate } from '../../domain/discovery/values.ts';
-import { RENEWAL_OVERDUE_METRIC, renewalOverdueAt } from '../../domain/machines/monitoring.ts';
+import { RENEWAL_OVERDUE_METRIC, certificateRenewalOverdueTime } from '../../domain/machines/monitoring.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { inActivity, uniqueOwner } from '../activities/run-handler.ts';
 import {
@@ -111,7 +111,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       borders.push(await TestBorder.start(discovery, { instanceId, bind, httpPort, https }));
       const installed = new InstalledCertificates(files, '/https');
       installed.writeAuthority(authority.certificatePem);
-      running.push(runPublicCertificates(await certificatesOf(instanceId, installed)));
+      running.push(runPublicCertificateAgent(await certificatesOf(instanceId, installed)));
     }
   });
   after(async () => {
@@ -145,7 +145,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       publicDomain: DOMAIN,
       signal: stopping.signal,
       now: () => Date.now() + aheadMs,
-      open: () => connectToDiscoveryEtcd(access, routerKey(instanceId)),
+      open: () => connectToDiscoveryEtcd(access, routerReportKey(instanceId)),
       store: { get: (key) => store.get(key), put: (key, text) => store.putSealed(key, text) },
       pointsHere: async (host) => host !== LOST || isFound,
       order: (host, accountKey, signal) =>
@@ -163,7 +163,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
 
   const define = (service: string, definition: Partial<RoutingDefinition> = {}) =>
     root
-      .put(definitionKey(service))
+      .put(routingDefinitionKey(service))
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
   const register = (service: string, address: string, number = 1) =>
     node
@@ -223,7 +223,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     const { certificates = {} } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual(Object.keys(certificates).toSorted(), [`border.${DOMAIN}`, LOST, SHOP, WEB].toSorted());
     const { renewAt = '', notAfter = '' } = certificates[WEB] ?? {};
-    const late = renewalOverdueAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
+    const late = certificateRenewalOverdueTime(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
     const readLateMetric = async () =>
       (await Scrape.of(borders[0]!.metrics)).value(RENEWAL_OVERDUE_METRIC, { certificate: WEB });
     await eventually(
@@ -325,7 +325,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     const url = `https://127.0.0.1:${port}/`;
     const loads = [true, false].map((keepAlive) =>
       // The long timeout keeps slow requests on a busy host from counting as lost.
-      startLoad({ url, host, ca: acme!.root, rate: 10, keepAlive, timeoutMs: 60_000 }),
+      startHttpLoadGenerator({ url, host, ca: acme!.root, rate: 10, keepAlive, timeoutMs: 60_000 }),
     );
     aheadMs = (LIFE_SECONDS * 2_000) / 3 - 60_000;
     await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);

@@ -9,10 +9,10 @@ import { joinZone } from '../../agents/join/join.ts';
 import type { JoinDependencies } from '../../agents/join/machine.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import { renewalTimeOf } from '../../agents/host/key-pairs.ts';
-import { readNodeFacts } from '../../agents/host/metadata.ts';
+import { readMachineMetadata } from '../../agents/host/metadata.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
-import { machineKeys, phaseReportSchema } from '../../domain/machine-config.ts';
+import { zoneStoreKeysOfMachine, joinPhaseReportSchema } from '../../domain/machine-config.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { RENEWAL_OVERDUE_METRIC, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
@@ -40,7 +40,7 @@ import {
 
 const YEAR_MS = 365 * 86_400_000;
 const USER_ID = 'AROAEXAMPLE:i-0123456789abcdef0';
-const keys = machineKeys(USER_ID, 'stores/');
+const keys = zoneStoreKeysOfMachine(USER_ID, 'stores/');
 const PROFILES = profileIds('border');
 const config = { ...machineConfig('border'), region: REGION, bucket: BUCKET, storePrefix: 'stores/' };
 let store: TestStore;
@@ -83,7 +83,7 @@ const machine = (): JoinDependencies => ({
   files: root.files,
   systemd,
   report: new JoinReport('boot-1'),
-  readFacts: readNodeFacts,
+  readFacts: readMachineMetadata,
   openStore: openMachineStore,
   pollMs: 100,
   healthMs: 5000,
@@ -108,7 +108,7 @@ async function sign(): Promise<void> {
   await store.put(keys.certificates, JSON.stringify(signed));
 }
 
-const report = async () => phaseReportSchema.parse(JSON.parse(await store.get(keys.phase)));
+const report = async () => joinPhaseReportSchema.parse(JSON.parse(await store.get(keys.phase)));
 const UNITS =
   'zonewright-api-proxy.service zonewright-ssh.service zonewright-border-agent.service zonewright-haproxy.service zonewright-names.service zonewright-zone-worker.service';
 

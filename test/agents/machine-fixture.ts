@@ -8,11 +8,11 @@ import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { sshPublicKey } from '../../activities/pki/ssh-certificate.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
-import type { NodeFacts } from '../../agents/host/metadata.ts';
+import type { MachineMetadata } from '../../agents/host/metadata.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import {
   REVISION_BUMP_METADATA_KEY,
-  machineKeys,
+  zoneStoreKeysOfMachine,
   type MachineCertificates,
   type MachineConfigInput,
 } from '../../domain/machine-config.ts';
@@ -79,7 +79,7 @@ export const profileIds = (role: MachineRole): readonly string[] =>
     serviceCidr: SERVICE_CIDR,
   }).map(({ id }) => id);
 
-export const nodeFacts = (privateIp = '172.16.0.70'): NodeFacts => ({
+export const nodeFacts = (privateIp = '172.16.0.70'): MachineMetadata => ({
   instanceId: 'i-0123456789abcdef0',
   instanceType: 'm6i.large',
   privateIp,
@@ -139,7 +139,7 @@ export interface MemoryStore extends MachineStore {
 export function memoryStore(onPut: (store: MemoryStore, key: string) => void = () => {}): MemoryStore {
   const objects = new Map<string, string>();
   const store: MemoryStore = {
-    keys: machineKeys('AROAEXAMPLE:i-0123456789abcdef0'),
+    keys: zoneStoreKeysOfMachine('AROAEXAMPLE:i-0123456789abcdef0'),
     objects,
     async put(key, text) {
       objects.set(key, text);
@@ -168,7 +168,7 @@ export function signRequests(
   requests: ReadonlyMap<string, string>,
   authorities: Authorities,
   role: MachineRole,
-  facts: NodeFacts,
+  facts: MachineMetadata,
   notBefore = new Date(),
   lifetimeDays?: number,
 ): MachineCertificates {

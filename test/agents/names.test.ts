@@ -11,7 +11,11 @@ import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { corefile } from '../../agents/configs/coredns.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runRoutingTableController } from '../../agents/discovery/projector.ts';
-import { agentLivenessKey, definitionKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
+import {
+  agentLivenessKey,
+  routingDefinitionKey,
+  instanceRegistrationKey,
+} from '../../domain/discovery/keys.ts';
 import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
@@ -72,7 +76,9 @@ suite('zone DNS', { timeout: 120_000 }, () => {
   });
 
   const define = (service: string, definition: object = {}) =>
-    root.put(definitionKey(service)).value(JSON.stringify({ scheme: 'http', port: 80, ...definition }));
+    root
+      .put(routingDefinitionKey(service))
+      .value(JSON.stringify({ scheme: 'http', port: 80, ...definition }));
   const register = (service: string, number: number, address: string) =>
     node
       .put(instanceRegistrationKey(nodeOf('a'), service, number))
@@ -132,7 +138,7 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     const access = await discovery.access('border', BORDER, 'discovery-names');
     const reader = await connectToDiscoveryEtcd(access, forged);
     await assert.rejects(reader.put(forged).value('{"host":"127.0.1.9"}').exec(), /permission denied/);
-    await assert.rejects(reader.get(definitionKey('shop')).exec(), /permission denied/);
+    await assert.rejects(reader.get(routingDefinitionKey('shop')).exec(), /permission denied/);
     reader.close();
     // Register an undefined service, and an address outside the node's pod CIDR.
     await register('unknown', 1, '127.0.1.3:80');

@@ -8,12 +8,12 @@ import { discoveryQueries } from '../../activities/service/discovery-queries.ts'
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
   agentLivenessKey,
-  definitionKey,
-  nodeRouterKey,
+  routingDefinitionKey,
+  nodeRouterReportKey,
   instanceRegistrationKey,
 } from '../../domain/discovery/keys.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { eventually, TestBorder, TestInstance } from './router-fixture.ts';
@@ -39,7 +39,7 @@ suite('node router', { timeout: 120_000 }, () => {
     await worker.put(agentLivenessKey(node)).value('{}');
     border = await TestBorder.start(discovery);
     router = await TestBorder.start(discovery, { worker: 'a' });
-    await root.put(definitionKey('web')).value('{"scheme":"http","port":80}');
+    await root.put(routingDefinitionKey('web')).value('{"scheme":"http","port":80}');
   });
   after(async () => {
     for (const one of instances) one.die();
@@ -103,7 +103,7 @@ suite('node router', { timeout: 120_000 }, () => {
     assert.equal(undrainedRouters(late, late.revision).length, 1);
     const { nodeRouters } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual([nodeRouters?.count, nodeRouters?.upToDate], [1, 0]);
-    const { kvs } = await root.get(nodeRouterKey(node)).exec();
+    const { kvs } = await root.get(nodeRouterReportKey(node)).exec();
     const { TTL } = await root.leaseClient.leaseTimeToLive({ ID: kvs[0]!.lease });
     assert.ok(Number(TTL) <= 20, `${TTL} s`);
     await root.leaseClient.leaseRevoke({ ID: kvs[0]!.lease });
@@ -116,7 +116,11 @@ suite('node router', { timeout: 120_000 }, () => {
     await registerAt(3, `127.0.1.3:${await findFreeLocalPort()}`);
     await eventually(async () => (await routing()).hosts.size === 3, 'the instance is projected');
     await upToDate();
-    const load = startLoad({ url: `http://127.0.0.1:${router.httpPort}/web/`, rate: 50, keepAlive: false });
+    const load = startHttpLoadGenerator({
+      url: `http://127.0.0.1:${router.httpPort}/web/`,
+      rate: 50,
+      keepAlive: false,
+    });
     await sleep(2_000);
     const { errors, answers } = await load.stop();
     assert.deepEqual([errors, Object.keys(answers).toSorted()], [{}, ['web-1', 'web-2']]);
@@ -126,7 +130,7 @@ suite('node router', { timeout: 120_000 }, () => {
     await border.stopAgents();
     await border.killHaproxy();
     assert.match(await httpGet(), /^web-/);
-    const reported = async () => (await root.get(nodeRouterKey(node)).exec()).kvs[0]?.mod_revision;
+    const reported = async () => (await root.get(nodeRouterReportKey(node)).exec()).kvs[0]?.mod_revision;
     const before = await reported();
     await root.put('/elsewhere').value('changed');
     await sleep(500);

@@ -17,7 +17,7 @@ import type { HttpsOptions } from '../../agents/router/https.ts';
 import { RouterMetrics } from '../../agents/router/metrics.ts';
 import { nodeRouterSettings } from '../../agents/router/node-router.ts';
 import { runRouter } from '../../agents/router/router.ts';
-import { routerKey } from '../../domain/discovery/keys.ts';
+import { routerReportKey } from '../../domain/discovery/keys.ts';
 import { BORDER, nodeOf, WORKERS, type TestDiscovery, type WorkerName } from './discovery-fixture.ts';
 import { haproxyProgram } from './haproxy-starter.ts';
 
@@ -92,8 +92,8 @@ export class TestBorder {
       runRoutingTableController({ signal: stopping.signal, access: projector! }),
       runRouter({
         signal: stopping.signal,
-        open: () => connectToDiscoveryEtcd(router!, routerKey(instanceId)),
-        key: routerKey(instanceId),
+        open: () => connectToDiscoveryEtcd(router!, routerReportKey(instanceId)),
+        key: routerReportKey(instanceId),
         servicesAuthority: join(https?.folder ?? this.folder, 'services-ca.crt'),
         file: this.file,
         haproxy: this.process,

@@ -3,12 +3,16 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, test } from 'node:test';
-import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
+import { encryptForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { credentialAndSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
-import { NODE_SECRETS_DIR, secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import {
+  NODE_SECRETS_DIR,
+  requestIdForServiceSecrets,
+  type SecretValues,
+} from '../../domain/services/spec/secrets.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
 const USER = process.getuid?.() || 65_534;
@@ -46,12 +50,12 @@ function addPod(version: string, service = 'web', mode = '0400'): string {
 
 /** Responds to the pending request with a sealed secret, as the Temporal worker does. */
 function respond(version: string, service = 'web', value = `value ${version}`): void {
-  const id = secretsRequestId(service);
+  const id = requestIdForServiceSecrets(service);
   const csr = requestsIn(store).get(id) ?? assert.fail(`no request for ${id}`);
   const values: SecretValues = [{ name: 'token', version, value }];
   store.objects.set(
     store.keys.secrets(service),
-    JSON.stringify(sealForMachine(csr, id, JSON.stringify(values))),
+    JSON.stringify(encryptForMachine(csr, id, JSON.stringify(values))),
   );
 }
 
@@ -74,7 +78,7 @@ test('a new version of a secret is requested, and both versions exist while both
   respond(OLD);
   await secrets.round();
   const next = addPod(NEW);
-  store.objects.delete(store.keys.request(secretsRequestId('web')));
+  store.objects.delete(store.keys.request(requestIdForServiceSecrets('web')));
   await secrets.round();
   assert.equal(existsSync(next), false);
   respond(NEW);
@@ -88,7 +92,7 @@ test('after a reboot, secrets are restored from the sealed response without a ne
   respond(OLD);
   await secrets.round();
   root.files.remove(NODE_SECRETS_DIR);
-  store.objects.delete(store.keys.request(secretsRequestId('web')));
+  store.objects.delete(store.keys.request(requestIdForServiceSecrets('web')));
   secrets = createAgent();
   assert.equal(await secrets.round(), undefined);
   assert.equal(readFileSync(secretPath, 'utf8'), `value ${OLD}`);

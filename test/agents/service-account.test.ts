@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { test } from 'node:test';
-import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
+import { encryptForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { ensureKey, publicKeyPemOf, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { decryptForMachine } from '../../agents/host/open-sealed.ts';
 import { ensureServiceAccountKey } from '../../agents/join/certificates.ts';
@@ -38,7 +38,7 @@ const signerResponse = (csrPem: string): string =>
     certificates: {},
     authorities: Object.fromEntries(AUTHORITY_IDS.map((authority) => [authority, ''])),
     ssh: { certificate: '', people: '' },
-    serviceAccountKey: sealForMachine(csrPem, id, privateKey),
+    serviceAccountKey: encryptForMachine(csrPem, id, privateKey),
   });
 
 test('two directors get the same key with mode 0600 and publish its public key', async () => {
@@ -62,7 +62,7 @@ test('two directors get the same key with mode 0600 and publish its public key',
 
 test('a key that was sealed for another machine or purpose does not open', async () => {
   const [mine, other] = [await director(), await director()];
-  const sealed = sealForMachine(mine.csrPem, id, privateKey);
+  const sealed = encryptForMachine(mine.csrPem, id, privateKey);
   assert.equal(decryptForMachine(sealed, id, mine.keyPem), privateKey);
   assert.throws(() => decryptForMachine(sealed, id, other.keyPem), /Cannot decrypt "service-account"/);
   assert.throws(() => decryptForMachine(sealed, 'another', mine.keyPem), /Cannot decrypt "another"/);

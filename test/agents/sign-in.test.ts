@@ -9,19 +9,23 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
-import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
+import { encryptForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { signInConfig } from '../../agents/configs/sign-in.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
-import { newAccountKey } from '../../agents/https/lego.ts';
+import { generateAcmeAccountKey } from '../../agents/https/lego.ts';
 import { SignInSecrets } from '../../agents/https/sign-in.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
-import { definitionKey, instanceRegistrationKey, agentLivenessKey } from '../../domain/discovery/keys.ts';
+import {
+  routingDefinitionKey,
+  instanceRegistrationKey,
+  agentLivenessKey,
+} from '../../domain/discovery/keys.ts';
 import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { SIGN_IN_SECRET_ID, SIGN_IN_FILES } from '../../domain/machines/sign-in.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { requestIdForServiceSecrets, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { TestProvider } from '../activities/openid-provider.ts';
 import { createServerKeyPair } from './acme-fixture.ts';
@@ -92,7 +96,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
         publicNames: [],
         ...more,
       } satisfies Partial<RoutingDefinition>;
-      await root.put(definitionKey(name)).value(JSON.stringify(definition));
+      await root.put(routingDefinitionKey(name)).value(JSON.stringify(definition));
       const presence = { address: service.address, pod: `${name}-1`, uid: 'u' };
       await node.put(instanceRegistrationKey(nodeOf('a'), name, 1)).value(JSON.stringify(presence));
     }
@@ -112,18 +116,18 @@ suite('single sign-on', { timeout: 540_000 }, () => {
   /** Delivers the sign-in secrets: the border requests them, and the test responds as the Temporal worker. */
   async function deliverSecrets(): Promise<void> {
     const store = memoryStore();
-    const account = newAccountKey();
+    const account = generateAcmeAccountKey();
     const sealed = new SealedSecrets(files, store);
     const secrets = new SignInSecrets({ files, sealed, accountKey: async () => account, place });
     assert.ok(await secrets.round(), 'another round is scheduled');
-    const id = secretsRequestId(SIGN_IN_SECRET_ID);
+    const id = requestIdForServiceSecrets(SIGN_IN_SECRET_ID);
     const values: SecretValues = [
       { name: 'zone03-sign-in', version: '0123456789ab', value: CLIENT.client_secret },
     ];
     const csr = requestsIn(store).get(id) ?? assert.fail('no secret was requested');
     store.objects.set(
       store.keys.secrets(SIGN_IN_SECRET_ID),
-      JSON.stringify(sealForMachine(csr, id, JSON.stringify(values))),
+      JSON.stringify(encryptForMachine(csr, id, JSON.stringify(values))),
     );
     assert.equal(await secrets.round(), undefined);
     store.objects.delete(store.keys.request(id));

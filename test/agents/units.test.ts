@@ -7,7 +7,7 @@ import { beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
-import { ServiceUnits } from '../../agents/presence/units.ts';
+import { SystemdServiceRunner } from '../../agents/presence/units.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
@@ -22,7 +22,7 @@ const PATH = process.env['PATH'];
 const DROP_IN = 'run/systemd/system/web@7.service.d/zonewright.conf';
 
 let root: ReturnType<typeof makeRoot>;
-let units: ServiceUnits;
+let units: SystemdServiceRunner;
 let pods: Pod[];
 
 beforeEach((context) => {
@@ -48,7 +48,7 @@ esac`,
   units = agent();
 });
 
-const agent = () => new ServiceUnits(root.files, 'i-1', () => units.reconcile(pods));
+const agent = () => new SystemdServiceRunner(root.files, 'i-1', () => units.reconcile(pods));
 const script = (name: string, text: string) => {
   writeFileSync(join(root.root, 'bin', name), `#!/bin/sh\n${text}\n`);
   chmodSync(join(root.root, 'bin', name), 0o755);

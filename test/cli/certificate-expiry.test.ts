@@ -15,7 +15,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DAY } from '../../domain/durations.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { earliestExpiryPerKind } from '../../domain/pki/expiry.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { Scrape } from '../workers/scrape.ts';
@@ -42,7 +42,7 @@ async function storeZoneOf(release: string): Promise<ZoneManifest> {
       decodeURIComponent(path),
       readFileSync(join(folder, path), 'utf8').replaceAll('zonewright-dev', BUCKET),
     );
-  return readStored(zoneManifestSchema, await store.get(MANIFEST), MANIFEST);
+  return parseStoredJsonText(zoneManifestSchema, await store.get(MANIFEST), MANIFEST);
 }
 
 for (const [release, machine, ca] of [

@@ -37,7 +37,7 @@ import { planPreparedZone } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { recipeKey } from '../../domain/image/archive.ts';
+import { recipeArchiveKey } from '../../domain/image/archive.ts';
 import { AGENTS_TAG } from '../../domain/image/plan.ts';
 import { LOG_AGENTS } from '../../domain/machines/logs.ts';
 import { MONITORING_AGENTS } from '../../domain/machines/monitoring.ts';
@@ -476,7 +476,7 @@ test('image bake --plan prints the plan and uploads nothing to the zone store', 
     (await planned('us-east-1e')).stderr,
     /"t3\.medium" — expected an instance type that us-east-1e offers/,
   );
-  const recipes = { Bucket: BUCKET, Prefix: recipeKey(content.recipe.digest) };
+  const recipes = { Bucket: BUCKET, Prefix: recipeArchiveKey(content.recipe.digest) };
   const { Contents = [] } = await cloud.clients.s3.send(new ListObjectsV2Command(recipes));
   assert.deepEqual(Contents, []);
 });

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { request, type IncomingHttpHeaders } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import { inProcessRunner } from '../../clients/cli/servers/dashboard.ts';
+import { createInProcessCliRunner } from '../../clients/cli/servers/dashboard.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { serveDashboard } from '../../clients/dashboard/serve.ts';
 import { withAws } from '../../connections/aws.ts';
@@ -25,7 +25,7 @@ before(async () => {
   toys = await ToyOperations.open();
   zone = await RunningZone.open(toys.address);
   Object.assign(process.env, toys.env, zone.writeContext(toys));
-  dashboard = await serveDashboard(inProcessRunner(buildProgram), 0);
+  dashboard = await serveDashboard(createInProcessCliRunner(buildProgram), 0);
 });
 after(async () => {
   dashboard.server.close();

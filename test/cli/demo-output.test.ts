@@ -4,14 +4,18 @@ import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { commandLine, commandName, displayPath } from '../../clients/cli/shell/invocation.ts';
-import { MAX_SILENCE_MS, DemoNarrator, type RunCommand } from '../../clients/cli/sandbox/narrator.ts';
-import { closingHints } from '../../clients/cli/sandbox/demo.ts';
+import {
+  DEMO_STATUS_INTERVAL_MS,
+  DemoNarrator,
+  type DemoCommandRunner,
+} from '../../clients/cli/sandbox/narrator.ts';
+import { formatDemoNextSteps } from '../../clients/cli/sandbox/demo.ts';
 import { reportError } from '../../clients/terminal/failures.ts';
 import type { ScreenState } from '../../clients/terminal/presenter.ts';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { createTestUser } from './cli.ts';
 
-function narrate(t: TestContext, run: RunCommand, verbose = false) {
+function narrate(t: TestContext, run: DemoCommandRunner, verbose = false) {
   const lines: string[] = [];
   const print = (line: string): void => void lines.push(line);
   const narrator = new DemoNarrator(
@@ -36,7 +40,7 @@ const shown = (steps: readonly StepView[], explanation?: Partial<Explanation>): 
 });
 
 test('plans and progress are printed only with --verbose', async (t) => {
-  const run: RunCommand = async (output) => {
+  const run: DemoCommandRunner = async (output) => {
     output.presenter?.plan('the plan');
     output.progress('packing');
     output.result({ format: 'text/1', text: 'done' }, 'done');
@@ -90,7 +94,7 @@ test('a long silence prints the running steps, and a question is printed immedia
   const { narrator, lines } = narrate(t, async (output) => {
     const screen = output.presenter?.follow(OPERATION);
     screen?.show(shown([step('dns', 'running')]));
-    t.mock.timers.tick(MAX_SILENCE_MS - 1);
+    t.mock.timers.tick(DEMO_STATUS_INTERVAL_MS - 1);
     assert.equal(lines.length, 1);
     t.mock.timers.tick(1);
     assert.match(lines.at(-1) ?? '', /^ {2}… .*making dns/);
@@ -108,7 +112,7 @@ test('a long silence prints the running steps, and a question is printed immedia
         question,
       }),
     );
-    t.mock.timers.tick(10 * MAX_SILENCE_MS);
+    t.mock.timers.tick(10 * DEMO_STATUS_INTERVAL_MS);
     return 0;
   });
   await narrator.run([]);
@@ -124,14 +128,14 @@ test('the closing hints list only commands that work, and warn if another contex
   const zone = { zone: 'zone03', domain: 'zone03.example.com', border: '192.0.2.1', allowsSsh: true };
   const options = { temporalUi: 'http://ui', hasService: true, userContext: undefined };
   assert.match(
-    closingHints(zone, options),
+    formatDemoNextSteps(zone, options),
     /service logs zone03 web[^]*zone tunnel zone03 -- kubectl get nodes/,
   );
-  assert.doesNotMatch(closingHints(zone, options), /export/);
-  assert.doesNotMatch(closingHints({ ...zone, allowsSsh: false }, options), /logs|tunnel/);
-  assert.doesNotMatch(closingHints(zone, { ...options, hasService: false }), /logs|curl/);
+  assert.doesNotMatch(formatDemoNextSteps(zone, options), /export/);
+  assert.doesNotMatch(formatDemoNextSteps({ ...zone, allowsSsh: false }, options), /logs|tunnel/);
+  assert.doesNotMatch(formatDemoNextSteps(zone, { ...options, hasService: false }), /logs|curl/);
   assert.match(
-    closingHints(zone, { ...options, userContext: 'prod' }),
+    formatDemoNextSteps(zone, { ...options, userContext: 'prod' }),
     /:\n {2}export ZONEWRIGHT_CONTEXT=sandbox /,
   );
 });

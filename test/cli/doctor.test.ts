@@ -12,7 +12,7 @@ import { parse, stringify } from 'yaml';
 import { workerRoleName } from '../../domain/aws/account-names.ts';
 import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
-import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
@@ -54,7 +54,7 @@ before(async () => {
   await cloud.front.iam.send(new CreateRoleCommand(trust));
   await allow(() => true);
   // The same roles that `aws setup` creates without --trust.
-  await createWorkerRoles(cloud.aws, PLACE, []);
+  await createIamRolesForTemporalWorkers(cloud.aws, PLACE, []);
 });
 after(async () => {
   zoneProxy.close();

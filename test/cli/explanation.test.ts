@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { explainText } from '../../clients/terminal/explanation.ts';
-import { explanationText, type Explanation } from '../../domain/explain.ts';
+import { formatExplainOutput } from '../../clients/terminal/explanation.ts';
+import { operationStatusMarkdown, type Explanation } from '../../domain/explain.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 
 const record = delegationRecord('zone03.prod.example.com', ['ns-1.example.net', 'ns-2.example.org']);
@@ -20,10 +20,10 @@ const explanation: Explanation = {
 const line = 'zone03.prod.example.com. 3600 IN NS ns-2.example.org.';
 
 test('DNS records that the user must add are shown as a table and in zone file syntax', () => {
-  const text = explainText({ explanation, from: 'operation', unpolled: [] });
+  const text = formatExplainOutput({ explanation, from: 'operation', unpolled: [] });
   assert.ok(text.includes(line), text);
   assert.match(text, /^NAME +TYPE +TTL +VALUE$/m);
   assert.match(text, /^zone03\.prod\.example\.com +NS +3600 +ns-1\.example\.net$/m);
   // The Temporal UI shows them too, so that they can be copied from there.
-  assert.ok(explanationText(explanation).includes(`\n${line}\n`));
+  assert.ok(operationStatusMarkdown(explanation).includes(`\n${line}\n`));
 });

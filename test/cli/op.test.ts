@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
-import { queryDiscovery } from '../../clients/zones/inspect.ts';
+import { queryServiceDiscoveryState } from '../../clients/zones/inspect.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
@@ -196,7 +196,7 @@ test('op list filters by time, and refuses an invalid type, time or outcome', as
 });
 
 test('a zone query that no worker picks up fails with the name of the task queue', async () => {
-  await assert.rejects(queryDiscovery(toys.client, 'zone03'), {
+  await assert.rejects(queryServiceDiscoveryState(toys.client, 'zone03'), {
     message: 'No Temporal worker is polling task queue "zonewright"',
   });
   const left = () => toys.client.workflow.count("WorkflowType = 'LookAtDiscovery'");

@@ -7,7 +7,7 @@ import { drawPlan } from '../../clients/pictures/plan.ts';
 import { textWidth } from '../../clients/pictures/svg.ts';
 import { drawTimeline, type OperationDocument } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import { machineChanges } from '../../clients/requests/update-plan.ts';
+import { machineChangesInUpdate } from '../../clients/requests/update-plan.ts';
 import { examples } from '../../docs/pictures/examples.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { machineNames } from '../../domain/zone/state/manifest.ts';
@@ -126,7 +126,7 @@ test('a plan diagram shows the change to each machine', () => {
     workers: [{ instanceType: 'm6i.large', count: 1 }],
   });
   const update = planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData);
-  const drawn = drawPlan(spec, machineChanges(update, manifest));
+  const drawn = drawPlan(spec, machineChangesInUpdate(update, manifest));
   assertReadable(drawn);
   const words = textsOf(drawn).map((text) => text.words);
   const changeOf = (machine: string) =>

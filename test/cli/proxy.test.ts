@@ -30,7 +30,7 @@ import { getServiceQuota } from '../../connections/service-quotas.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { inSpan, startTracing } from '../../connections/tracing.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { releasePackage } from '../../toolchain/release.ts';
+import { definePrebuiltPackage } from '../../toolchain/release.ts';
 import type { BuildContext } from '../../toolchain/tool.ts';
 import { createServerKeyPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
@@ -152,7 +152,7 @@ test('a download of a tool follows the same rules, and falls back to http_proxy'
   delete process.env['HTTPS_PROXY'];
   delete process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'];
   const sha256 = createHash('sha256').update('file').digest('hex');
-  const tool = releasePackage('tool', '1', () => [
+  const tool = definePrebuiltPackage('tool', '1', () => [
     { url: `https://tools.${HOST}/redirect`, sha256, to: 'tool' },
   ]);
   await tool.make(root.files.at('/tool'), { report: () => undefined } as unknown as BuildContext, '/tool');

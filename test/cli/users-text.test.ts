@@ -8,11 +8,11 @@ import { flattenCommands } from '../../clients/cli/run.ts';
 import { svgText, textWidth } from '../../clients/pictures/svg.ts';
 import { renderOperationMessage } from '../../clients/slack/blocks.ts';
 import { threadReplies } from '../../clients/slack/thread.ts';
-import { explainText } from '../../clients/terminal/explanation.ts';
+import { formatExplainOutput } from '../../clients/terminal/explanation.ts';
 import { formatTable, type Output } from '../../clients/terminal/output.ts';
 import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
 import { renderProgressFrame } from '../../clients/terminal/screen.ts';
-import { explanationText, type Explanation } from '../../domain/explain.ts';
+import { operationStatusMarkdown, type Explanation } from '../../domain/explain.ts';
 import { grepExpression } from '../../domain/logs/logs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { httpProxySchema } from '../../domain/zone/spec/fields.ts';
@@ -39,7 +39,7 @@ const explanationWith = (text: string): Explanation => ({
 
 suite('the terminal', () => {
   test('a reason or a name neither controls the terminal nor adds a decision', () => {
-    const text = explainText({ explanation: explanationWith(FORGED), from: 'record', unpolled: [] });
+    const text = formatExplainOutput({ explanation: explanationWith(FORGED), from: 'record', unpolled: [] });
     assert.doesNotMatch(text, CONTROLS);
     assert.equal(text.match(/^decided:/gm)?.length, 1);
     assert.ok(text.includes(`\nstarted by ${SHOWN}: ${SHOWN}\n`), text);
@@ -120,7 +120,7 @@ suite('Markdown for the Temporal UI', () => {
   ] as const)
     test(`${JSON.stringify(reason)} is rendered literally`, () => {
       const paused = { by: 'ada', since: AT, reason };
-      const text = explanationText({ ...explanationWith('a'), headline: reason, waits: [], paused });
+      const text = operationStatusMarkdown({ ...explanationWith('a'), headline: reason, waits: [], paused });
       assert.equal(text, `**waiting** — ${shown}\n\n- paused by ada at ${AT}: ${shown}`);
     });
 });

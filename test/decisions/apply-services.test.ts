@@ -1,4 +1,4 @@
-import { servicesText } from '../../domain/services/spec/spec.ts';
+import { serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { fails, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
@@ -8,9 +8,9 @@ import { activeZone } from './zones.ts';
 const wanted = servicesOf({ api: 'api:1', web: 'web:2' });
 const lacking = servicesOf({ api: 'api:1' });
 const world = withSent(withServices(activeZone(), servicesOf({ web: 'web:1' })), wanted, lacking, {});
-const none = servicesText({}).digest;
-const services = servicesText(wanted).digest;
-const apiOnly = servicesText(lacking).digest;
+const none = serializeServicesSpec({}).digest;
+const services = serializeServicesSpec(wanted).digest;
+const apiOnly = serializeServicesSpec(lacking).digest;
 const resourcesOf = (service: string) =>
   ['budget', 'definition', 'g1', 'placement'].map((part) => `services/${service}/${part}`);
 const API = resourcesOf('api');

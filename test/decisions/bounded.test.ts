@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import type { QueuePosition } from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { servicesText } from '../../domain/services/spec/spec.ts';
+import { serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
@@ -49,7 +49,7 @@ suite('histories and payloads stay small in a large zone', () => {
   test(`rolling ${CHANGED} of 200 services`, async () => {
     const wanted = { ...all('x:1'), ...all('x:2', CHANGED) };
     const world = withSent(withServices(activeZone(), all('x:1')), wanted);
-    const end = await run('ApplyServices', world, { services: servicesText(wanted).digest });
+    const end = await run('ApplyServices', world, { services: serializeServicesSpec(wanted).digest });
     assert.ok(end.runs > 1);
     assert.equal((end.result as { readonly rolled: readonly string[] }).rolled.length, CHANGED);
     const versions = Object.values(end.world.services).map(({ generations }) => generations.length);
@@ -104,7 +104,7 @@ suite('histories and payloads stay small in a large zone', () => {
     const wanted = { ...all('x:1'), ...all('x:2', 1) };
     const world = withSent(withServices(activeZone(withWorkers(500)), all('x:1')), wanted);
     const named = (machine: string) => ({ machine, instanceId: world.idOf(`machines/${machine}/instance`) });
-    await run('ApplyServices', world, { services: servicesText(wanted).digest });
+    await run('ApplyServices', world, { services: serializeServicesSpec(wanted).digest });
     await run('NodeJoin', world, { role: 'worker', machine: 'worker-500' });
     await run('LabelNode', world, { machine: 'worker-1', labels: { 'example.com/rack': 'a' } });
     await run('NodeReplace', world, named('worker-2'));

@@ -1,6 +1,10 @@
 import { planners, type PlannerDependencies } from '../../domain/planners.ts';
-import { textPageAt, pageKey } from '../../domain/store/operation-text.ts';
-import { planJsonAtPath, planInputTextName, splitPlan } from '../../domain/store/plan.ts';
+import { textPageAt, storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
+import {
+  planJsonAtPath,
+  storedPlanInputName,
+  serializePlanSplittingUserData,
+} from '../../domain/store/plan.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
@@ -26,7 +30,8 @@ const dependenciesOf = (world: World): PlannerDependencies => ({
 function inputIn({ pages }: World, { operation, again }: PlanRequest, count: number): unknown {
   const texts = Array.from(
     { length: count },
-    (_, page) => pages[pageKey({ operation, of: planInputTextName({ again: again === true }), page })],
+    (_, page) =>
+      pages[storeKeyOfTextPage({ operation, of: storedPlanInputName({ again: again === true }), page })],
   );
   return JSON.parse(texts.join(''));
 }
@@ -37,7 +42,7 @@ export const planResponses: Pick<Responses, 'plan.make' | 'plan.page'> = {
     const { type, input, part } = request;
     const given = 'pages' in input ? inputIn(world, request, input.pages) : input;
     const plan = await planners[type](given as never, dependenciesOf(world));
-    world.plan = splitPlan(plan, { bucket: 'store', operation: request.operation }).text;
+    world.plan = serializePlanSplittingUserData(plan, { bucket: 'store', operation: request.operation }).text;
     return textPageAt(planJsonAtPath(world.plan, part), 0);
   },
   'plan.page': ({ page, part }, world) => textPageAt(planJsonAtPath(world.plan, part), page),

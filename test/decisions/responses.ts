@@ -1,7 +1,7 @@
-import { pageKey } from '../../domain/store/operation-text.ts';
-import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
+import { storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
+import { predictQuorumAfterChange } from '../../domain/etcd/quorum.ts';
 import { initialLockState } from '../../domain/lock/leases.ts';
-import { TAG_LISTABLE_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
+import { RESOURCE_KINDS_LISTABLE_BY_TAG, planAdoption } from '../../domain/zone/operations/adopt.ts';
 import { assertZoneWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
@@ -97,7 +97,8 @@ export const defaultResponses: Responses = {
   'etcd.health': ({ members = 1 }) => ({
     members: Array.from({ length: members }, (_, at) => ({ id: `${at}`, name: `${at}`, isLearner: false })),
   }),
-  'etcd.admits': ({ name, peerUrl }) => projectMembershipChange([], { change: 'add-learner', name, peerUrl }),
+  'etcd.admits': ({ name, peerUrl }) =>
+    predictQuorumAfterChange([], { change: 'add-learner', name, peerUrl }),
   'etcd.releases': nothing,
   'etcd.spares': nothing,
   'etcd.remove': nothing,
@@ -108,15 +109,17 @@ export const defaultResponses: Responses = {
     return { key: `operations/${operation}/1.json` };
   },
   'page.write': (page, world) => {
-    world.pages = { ...world.pages, [pageKey(page)]: page.text };
+    world.pages = { ...world.pages, [storeKeyOfTextPage(page)]: page.text };
   },
-  'page.read': (page, world) => world.pages[pageKey(page)] ?? '',
+  'page.read': (page, world) => world.pages[storeKeyOfTextPage(page)] ?? '',
   'zone.lost': ({ zone, environment }, world) => {
     assertZoneWipeable(zone, world.manifest, undefined);
     return planWipe(zone, world.left({ zone, environment }));
   },
   'zone.found': ({ zone, environment, remove }, world) => {
-    const listed = world.left({ zone, environment }).filter(({ kind }) => TAG_LISTABLE_KINDS.includes(kind));
+    const listed = world
+      .left({ zone, environment })
+      .filter(({ kind }) => RESOURCE_KINDS_LISTABLE_BY_TAG.includes(kind));
     const found = { manifest: manifestOf(world), holding: initialLockState(zone), listed, watch: undefined };
     return planAdoption({ ...found, schedules: [] }, remove);
   },

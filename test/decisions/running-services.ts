@@ -1,8 +1,8 @@
 import { parse } from '../../domain/input/parse.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
-import { servicesSchema, servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
-import { newGenerationSteps } from '../../workflows/service/steps.ts';
+import { servicesSchema, serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { stepsForNewServiceGeneration } from '../../workflows/service/steps.ts';
 import type { HandlerArguments, World } from './world.ts';
 
 /** Builds a services file from images by service name, with three instances each. */
@@ -16,7 +16,7 @@ export const servicesOf = (images: Readonly<Record<string, string>>): ServicesSp
 
 /** Returns a copy of the world with these services files uploaded to the zone store. */
 export function withSent(world: World, ...sent: readonly ServicesSpec[]): World {
-  const all = sent.map((services) => [servicesText(services).digest, services]);
+  const all = sent.map((services) => [serializeServicesSpec(services).digest, services]);
   return Object.assign(world.copy(), { sent: { ...world.sent, ...Object.fromEntries(all) } });
 }
 
@@ -28,7 +28,7 @@ export function withServices(world: World, services: ServicesSpec): World {
   for (const [service, spec] of Object.entries(services)) {
     const options = rollOptionsSchema.parse({});
     const plan = planRoll({ zone, service, spec, domain, running: [], workers, options });
-    for (const { step, kind, name, plan: planned } of newGenerationSteps(plan, 0)) {
+    for (const { step, kind, name, plan: planned } of stepsForNewServiceGeneration(plan, 0)) {
       const owner = { environment, zone, operation: 'first-roll', step, incarnation: 1, name };
       copy.create(kind, { owner, plan: planned as HandlerArguments['plan'] });
     }

@@ -1,6 +1,6 @@
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
+import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 
@@ -15,7 +15,7 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: newerServiceAttributes(),
+    known: borderVersionDependentAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }

@@ -4,20 +4,20 @@ import {
   servicesWithReplacedNodes,
   recordedServiceSpecs,
 } from '../../domain/services/plan/zone-state.ts';
-import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { destroyHash, nextToDelete } from '../../domain/zone/operations/destroy.ts';
+import { hashOfDestroyPlan, nextResourcesToDelete } from '../../domain/zone/operations/destroy.ts';
 import {
   zoneOverview,
   assertZoneActive,
   newManifest,
-  selectEntries,
+  selectManifestEntries,
   resourceRefsByStep,
-  withEntry,
+  withManifestEntry,
   withMigrationResult,
   withStepDependencies,
-  withoutEntries,
-  withState,
+  withoutManifestEntries,
+  withZoneState,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
@@ -65,7 +65,7 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   },
   'manifest.hold': ({ state, operation, at }, world) => {
     if (state === 'active') assertZoneActive(manifestOf(world));
-    world.manifest = { ...withState(manifestOf(world), state, at), operation };
+    world.manifest = { ...withZoneState(manifestOf(world), state, at), operation };
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, spec, imageId })),
@@ -74,19 +74,19 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
       const noted = made.reduce(
-        (all, entry) => withEntry(all, entry, at),
+        (all, entry) => withManifestEntry(all, entry, at),
         withStepDependencies(manifest, needs),
       );
-      return state === undefined ? noted : withState(noted, state, at);
+      return state === undefined ? noted : withZoneState(noted, state, at);
     }),
   'manifest.forget': ({ steps, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
-      const less = withoutEntries(manifest, steps, at);
-      return state === undefined ? less : withState(less, state, at);
+      const less = withoutManifestEntries(manifest, steps, at);
+      return state === undefined ? less : withZoneState(less, state, at);
     }),
   'manifest.about': (_name, world) => zoneOverview(manifestOf(world)),
   'manifest.workers': (_name, world) => workerNodeInstanceIds(manifestOf(world)),
-  'manifest.parts': (wanted, world) => selectEntries(manifestOf(world), wanted),
+  'manifest.parts': (wanted, world) => selectManifestEntries(manifestOf(world), wanted),
   'manifest.summary': (_name, world) => {
     const manifest = manifestOf(world);
     const { zone, domain, environment, state, createdAt, made, shared } = manifest;
@@ -99,19 +99,19 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
       createdAt,
       parts: made.length - kept.length,
       kept: [...resourceRefsByStep(kept).values()].map(({ id }) => id),
-      destroyHash: destroyHash(manifest),
+      destroyHash: hashOfDestroyPlan(manifest),
     };
   },
-  'manifest.nextToGo': ({ limit }, world) => nextToDelete(manifestOf(world)).slice(0, limit),
+  'manifest.nextToGo': ({ limit }, world) => nextResourcesToDelete(manifestOf(world)).slice(0, limit),
   'services.copy': (_zones, world) => {
     const services = recordedServiceSpecs({ recorded: world.services });
-    const { digest } = servicesText(services);
+    const { digest } = serializeServicesSpec(services);
     world.sent = { ...world.sent, [digest]: services };
     return digest;
   },
   'services.store': ({ text }, world) => {
     const services = JSON.parse(text) as ReturnType<typeof recordedServiceSpecs>;
-    world.sent = { ...world.sent, [servicesText(services).digest]: services };
+    world.sent = { ...world.sent, [serializeServicesSpec(services).digest]: services };
   },
   'services.names': ({ services }, world) => [
     ...new Set([...Object.keys(world.services), ...Object.keys(uploadedServices(world, services))]),

@@ -1,5 +1,5 @@
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
-import { newManifest, withEntry, withState } from '../../domain/zone/state/manifest.ts';
+import { newManifest, withManifestEntry, withZoneState } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -21,9 +21,9 @@ export function activeZone(changes: Partial<ZoneSpecInput> = {}): World {
     const resolved = resolveOutputs(planned.plan, refs) as HandlerArguments['plan'];
     const ref = world.create(kind, { owner, plan: resolved });
     refs.set(step, ref);
-    manifest = withEntry(manifest, { step, kind, owner, plan: resolved, ref }, AT);
+    manifest = withManifestEntry(manifest, { step, kind, owner, plan: resolved, ref }, AT);
   }
-  world.manifest = withState(manifest, 'active', AT);
+  world.manifest = withZoneState(manifest, 'active', AT);
   return world;
 }
 
@@ -37,7 +37,7 @@ export function withTwin(world: World, machine: string, twin: string): World {
     const part = { owner: renamed(owner), plan: renamed(plan) };
     const ref = copy.create(kind, part as HandlerArguments);
     const entry = { ...part, kind, step: part.owner.step, ref };
-    if (copy.manifest) copy.manifest = withEntry(copy.manifest, entry, AT);
+    if (copy.manifest) copy.manifest = withManifestEntry(copy.manifest, entry, AT);
   }
   return copy;
 }

@@ -7,15 +7,15 @@ import {
   cidrsOverlap,
   parseAddress,
   parseCidr,
-  subnetOf,
+  nthSubnetOfCidr,
   cidrSize,
 } from '../../domain/network/cidr.ts';
 import {
   MAX_ENVIRONMENTS,
   nodePodCidr,
-  podCidrNodeCapacity,
-  slotAddress,
-  slotCount,
+  maxNodesInPodCidr,
+  addressOfMachineSlot,
+  maxMachinesOfRole,
   zoneAddresses,
   zoneCidr,
   MAX_ZONES,
@@ -107,8 +107,8 @@ for (const [role, slot, subnet, address] of [
   ['worker', 5, 'private-c', '172.16.7.85'],
   ['worker', 128, 'private-c', '172.16.7.126'],
 ] as const) {
-  test(`slotAddress() places ${role} ${slot} at ${address}`, () => {
-    const place = slotAddress(zoneAddresses(given), role, slot);
+  test(`addressOfMachineSlot() places ${role} ${slot} at ${address}`, () => {
+    const place = addressOfMachineSlot(zoneAddresses(given), role, slot);
     assert.equal(place.subnet, subnet);
     assert.equal(place.privateIp, address);
   });
@@ -118,8 +118,8 @@ test('no two slots share an address, and no slot uses an address that AWS reserv
   const addresses = zoneAddresses(given);
   const seen = new Set<string>();
   for (const role of MACHINE_ROLES) {
-    for (let slot = 0; slot < slotCount(role); slot++) {
-      const { subnet, privateIp } = slotAddress(addresses, role, slot);
+    for (let slot = 0; slot < maxMachinesOfRole(role); slot++) {
+      const { subnet, privateIp } = addressOfMachineSlot(addresses, role, slot);
       const range = parseCidr(addresses.subnets.find(({ name }) => name === subnet)!.cidr);
       const offset = parseAddress(privateIp) - range.first;
       assert.ok(offset >= 4 && offset <= cidrSize(range) - 2, `${role} ${slot}: ${privateIp}`);
@@ -135,8 +135,8 @@ for (const [role, slot] of [
   ['worker', 129],
   ['worker', 0.5],
 ] as readonly [MachineRole, number][]) {
-  test(`slotAddress() refuses ${role} ${slot}`, () => {
-    assert.throws(() => slotAddress(zoneAddresses(given), role, slot), /Cannot place/);
+  test(`addressOfMachineSlot() refuses ${role} ${slot}`, () => {
+    assert.throws(() => addressOfMachineSlot(zoneAddresses(given), role, slot), /Cannot place/);
   });
 }
 
@@ -152,7 +152,7 @@ for (const [podCidr, slot, expected] of [
 }
 
 test('nodePodCidr() refuses a node that the range has no room for', () => {
-  assert.equal(podCidrNodeCapacity('10.64.0.0/22'), 4);
+  assert.equal(maxNodesInPodCidr('10.64.0.0/22'), 4);
   assert.throws(() => nodePodCidr('10.64.0.0/22', 4), RangeError);
   assert.throws(() => nodePodCidr('10.64.0.0/25', 0), RangeError);
 });
@@ -167,7 +167,7 @@ test('parseCidr() handles /0, /32 and the highest address', () => {
   assert.deepEqual(parseCidr('0.0.0.0/0'), { first: 0, prefix: 0 });
   assert.deepEqual(parseCidr('255.255.255.255/32'), { first: 2 ** 32 - 1, prefix: 32 });
   assert.equal(formatAddress(2 ** 32 - 1), '255.255.255.255');
-  assert.equal(formatCidr(subnetOf(parseCidr('0.0.0.0/0'), 1, 1)), '128.0.0.0/1');
+  assert.equal(formatCidr(nthSubnetOfCidr(parseCidr('0.0.0.0/0'), 1, 1)), '128.0.0.0/1');
 });
 
 for (const [a, b, expected] of [

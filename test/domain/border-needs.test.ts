@@ -6,13 +6,13 @@ import { test } from 'node:test';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { BORDER_REQUIREMENTS, assertBordersCanRunOperation } from '../../domain/zone/state/border-needs.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
-  findMachineReleases,
-  type MachineReleaseLookups,
+  findZonewrightVersionsOfMachines,
+  type MachineVersionSources,
   type Tags,
 } from '../../domain/zone/state/releases.ts';
 import { isDeclared } from '../decisions/declared.ts';
@@ -24,11 +24,15 @@ const TYPES = Object.keys(operations) as OperationType[];
 const sample = (release: string, path: string): string =>
   readFileSync(join(ROOT, 'test/fixtures/releases', release, path), 'utf8');
 const manifestOf = (release: string): ZoneManifest =>
-  readStored(zoneManifestSchema, sample(release, 'stored/store/zones/zone03/manifest.json'), 'the sample');
+  parseStoredJsonText(
+    zoneManifestSchema,
+    sample(release, 'stored/store/zones/zone03/manifest.json'),
+    'the sample',
+  );
 const tagsOf = (release: string): Tags => JSON.parse(sample(release, 'stored/image-tags.json')) as Tags;
 
 /** Returns these tags for every image, and this report for every machine. */
-const sources = (tags?: Tags, report?: string): MachineReleaseLookups => ({
+const sources = (tags?: Tags, report?: string): MachineVersionSources => ({
   imageTags: async (ids) => new Map(tags === undefined ? [] : ids.map((id) => [id, tags])),
   text: async () => report,
 });
@@ -94,7 +98,7 @@ for (const release of ['0.1.0', '0.2.0']) {
       [tagsOf(release), 'image'],
       [undefined, 'manifest'],
     ] as const) {
-      const found = await findMachineReleases(manifestOf(release), sources(tags));
+      const found = await findZonewrightVersionsOfMachines(manifestOf(release), sources(tags));
       assert.deepEqual(
         found.map((each) => [each.machine, each.release, each.source]),
         ['border-0', 'director-0', 'worker-0', 'worker-1'].map((machine) => [machine, release, source]),
@@ -111,7 +115,7 @@ test("a border's report takes precedence over its image tags; a malformed report
   const tags = { ...tagsOf('0.2.0'), 'zonewright:release': '0.3.0' };
   const software = { release: '0.10.0', agents: ['join'], activities: ['etcd.snapshot'] };
   const borderWith = async (report: string) =>
-    (await findMachineReleases(manifestOf('0.2.0'), sources(tags, report), 'border'))[0];
+    (await findZonewrightVersionsOfMachines(manifestOf('0.2.0'), sources(tags, report), 'border'))[0];
   assert.partialDeepStrictEqual(await borderWith(JSON.stringify({ software })), {
     ...software,
     source: 'report',
@@ -122,7 +126,7 @@ test("a border's report takes precedence over its image tags; a malformed report
 
 async function allowedOn(release: string, machine: string, tags = tagsOf(release)): Promise<string[]> {
   const manifest = manifestOf(release);
-  const borders = () => findMachineReleases(manifest, sources(tags), 'border');
+  const borders = () => findZonewrightVersionsOfMachines(manifest, sources(tags), 'border');
   const outcomes = await Promise.allSettled(
     TYPES.map((type) => assertBordersCanRunOperation(manifest, { type, machine }, borders)),
   );
@@ -161,12 +165,12 @@ test("a border's release comes from its own image, not from the zone's", async (
     ['ami-new', { 'zonewright:release': ZONEWRIGHT_VERSION }],
   ]);
   const mixed = { ...sources(), imageTags: async () => images };
-  const found = await findMachineReleases({ made }, mixed);
+  const found = await findZonewrightVersionsOfMachines({ made }, mixed);
   assert.deepEqual(
     found.map(({ release }) => release),
     [ZONEWRIGHT_VERSION, '0.1.0', '0.1.0', '0.1.0'],
   );
   await assertBordersCanRunOperation({ ...manifest, made }, { type: 'EtcdRestore' }, () =>
-    findMachineReleases({ made }, mixed, 'border'),
+    findZonewrightVersionsOfMachines({ made }, mixed, 'border'),
   );
 });

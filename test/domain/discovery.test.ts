@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import {
-  definitionKey,
-  memberKey,
+  routingDefinitionKey,
+  discoveryMemberKey,
   parseNodeKey,
   instanceRegistrationKey,
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
-import { projectRegistrations } from '../../domain/discovery/projection.ts';
+import { buildRoutesFromRegistrations } from '../../domain/discovery/projection.ts';
 import { nextRoutingTable, EXPIRED_NODE_LEASE_GRACE_MS } from '../../domain/discovery/routing-table.ts';
 import type {
   EtcdEntry,
@@ -23,30 +23,39 @@ const entry = (key: string, value: unknown, created = 1): EtcdEntry => ({
 });
 const at = (address: string) => ({ address, pod: 'web-1', uid: 'u' });
 const MEMBERS = [
-  entry(memberKey('a'), { podCidr: '10.64.0.0/24', instanceId: 'i-1', name: 'worker-0' }),
-  entry(memberKey('b'), { podCidr: '10.64.1.0/24', instanceId: 'i-2', name: 'worker-1' }),
+  entry(discoveryMemberKey('a'), { podCidr: '10.64.0.0/24', instanceId: 'i-1', name: 'worker-0' }),
+  entry(discoveryMemberKey('b'), { podCidr: '10.64.1.0/24', instanceId: 'i-2', name: 'worker-1' }),
 ];
-const WEB = entry(definitionKey('web'), { scheme: 'http', port: 8080, publicNames: ['shop.example.com'] });
+const WEB = entry(routingDefinitionKey('web'), {
+  scheme: 'http',
+  port: 8080,
+  publicNames: ['shop.example.com'],
+});
 const projected = (
   registrations: readonly EtcdEntry[],
   definitions: readonly EtcdEntry[] = [WEB],
   current: ServiceRoutes = new Map(),
 ) => {
-  const { services, problems, live } = projectRegistrations(registrations, MEMBERS, definitions, current);
+  const { services, problems, live } = buildRoutesFromRegistrations(
+    registrations,
+    MEMBERS,
+    definitions,
+    current,
+  );
   return { services: Object.fromEntries(services), problems, live: [...live] };
 };
 
 test('unreadable entries are reported and are not treated as deleted', () => {
-  const { unread, problems } = projectRegistrations(
+  const { unread, problems } = buildRoutesFromRegistrations(
     [],
-    [...MEMBERS, entry(memberKey('c'), '{"podCidr":')],
-    [WEB, entry(definitionKey('db'), { scheme: 'gopher' })],
+    [...MEMBERS, entry(discoveryMemberKey('c'), '{"podCidr":')],
+    [WEB, entry(routingDefinitionKey('db'), { scheme: 'gopher' })],
     new Map(),
   );
   assert.deepEqual([[...unread.services], [...unread.members]], [['db'], ['c']]);
   assert.deepEqual(
     problems.map(({ key }) => key),
-    [memberKey('c'), definitionKey('db')],
+    [discoveryMemberKey('c'), routingDefinitionKey('db')],
   );
 });
 
@@ -174,7 +183,7 @@ suite('projection', () => {
 
   test("a port is assigned to one service only, and the router's own ports to none", () => {
     const tcp = (name: string, hostPort: number) =>
-      entry(definitionKey(name), { scheme: 'tcp', hostPort, port: 1 });
+      entry(routingDefinitionKey(name), { scheme: 'tcp', hostPort, port: 1 });
     const { services, problems } = projected([], [tcp('b', 5432), tcp('a', 5432), tcp('c', 80)]);
     assert.deepEqual(
       Object.entries(services).map(([name, { hostPort }]) => [name, hostPort]),
@@ -190,7 +199,12 @@ suite('projection', () => {
 
   test("a service's own name is reserved for it; other names and ports stay with their current owner", () => {
     const define = (name: string, publicNames: readonly string[], hostPort?: number) =>
-      entry(definitionKey(name), { scheme: 'http', publicNames, port: 1, ...(hostPort ? { hostPort } : {}) });
+      entry(routingDefinitionKey(name), {
+        scheme: 'http',
+        publicNames,
+        port: 1,
+        ...(hostPort ? { hostPort } : {}),
+      });
     const definitions = [
       define('api', []),
       define('new', ['www.zone03.example.com'], 5432),
@@ -223,12 +237,12 @@ suite('projection', () => {
   });
 
   test('unreadable definitions and members are reported', () => {
-    const { problems } = projectRegistrations(
+    const { problems } = buildRoutesFromRegistrations(
       [],
-      [entry(memberKey('x'), { podCidr: 'all' })],
+      [entry(discoveryMemberKey('x'), { podCidr: 'all' })],
       [
-        entry(definitionKey('Web'), { scheme: 'http', port: 1 }),
-        entry(definitionKey('db'), { scheme: 'udp', port: 1 }),
+        entry(routingDefinitionKey('Web'), { scheme: 'http', port: 1 }),
+        entry(routingDefinitionKey('db'), { scheme: 'udp', port: 1 }),
       ],
       new Map(),
     );

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { applyPlanText, planApply } from '../../domain/services/plan/apply.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planLabels } from '../../domain/zone/operations/label.ts';
-import { groupLabels } from '../../domain/zone/spec/node-labels.ts';
-import { withEntry } from '../../domain/zone/state/manifest.ts';
+import { labelsForSchedulingGroups } from '../../domain/zone/spec/node-labels.ts';
+import { withManifestEntry } from '../../domain/zone/state/manifest.ts';
 import { recordedService } from './recorded-service.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -20,12 +20,12 @@ const summaryOf = (id: string): string => steps.find(({ step }) => step === id)?
 test('a step summary keeps its hashed text and is reworded for display', () => {
   const summary = summaryOf('machines/worker-0/discovery');
   assert.equal(summary, 'letting worker-0 into discovery');
-  assert.equal(displayText(summary), 'registering worker-0 in service discovery');
-  assert.equal(displayText(summaryOf('pki/etcd')), 'creating the etcd CA');
+  assert.equal(rewordForDisplay(summary), 'registering worker-0 in service discovery');
+  assert.equal(rewordForDisplay(summaryOf('pki/etcd')), 'creating the etcd CA');
 });
 
 test('a summary without a rewording is displayed unchanged', () => {
-  assert.equal(displayText(summaryOf('network/vpc')), 'creating VPC 172.16.6.0/23');
+  assert.equal(rewordForDisplay(summaryOf('network/vpc')), 'creating VPC 172.16.6.0/23');
 });
 
 const APP = { name: 'app', image: 'app:1', port: 80 };
@@ -50,7 +50,7 @@ function planServices(services: object, recorded: ZoneState['recorded'] = {}) {
   });
   return {
     plan,
-    lines: applyPlanText(plan, zoneState)
+    lines: formatServicesApplyPlan(plan, zoneState)
       .split('\n')
       .map((line) => line.trim()),
   };
@@ -106,13 +106,13 @@ test('an absent value is hashed as "nothing" and printed as "(not set)", and use
 
 test('the effects of a label change on a service are reworded for display', () => {
   const manifest = activeZone().manifest ?? assert.fail();
-  const [label = ''] = Object.keys(groupLabels(['front']));
+  const [label = ''] = Object.keys(labelsForSchedulingGroups(['front']));
   const services = { recorded: { web: { placement: { group: 'front', nodes: { 'worker-0': 'i-0' } } } } };
   const joins = planLabels(manifest, services, { machine: 'worker-0', labels: { [label]: 'true' } });
-  const labelled = withEntry(manifest, joins.admission, manifest.updatedAt);
+  const labelled = withManifestEntry(manifest, joins.admission, manifest.updatedAt);
   const leaves = planLabels(labelled, services, { machine: 'worker-0', labels: { [label]: null } });
   assert.deepEqual(
-    [joins, leaves].map((plan) => displayText(plan.services['web'] ?? '')),
+    [joins, leaves].map((plan) => rewordForDisplay(plan.services['web'] ?? '')),
     [
       'can be placed on this node at its next rollout, because the node joins group "front"',
       'stays on this node until its next rollout, which moves it to another node of group "front"',

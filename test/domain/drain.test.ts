@@ -6,14 +6,14 @@ import {
   type LabelSelector,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import {
-  blockedPodsKey,
+  blockedPodsFingerprint,
   blockedPodsText,
   summarizeNodeDrain,
-  stuckTerminating,
+  blockerIfStuckTerminating,
   planDeregistrations,
   type BlockedPod,
 } from '../../domain/zone/kubernetes/drain.ts';
-import { createdAfterCordon, type PodView } from '../../domain/zone/kubernetes/pods.ts';
+import { wasPodCreatedAfterCordon, type PodView } from '../../domain/zone/kubernetes/pods.ts';
 
 const NOW = Date.parse('2026-01-01T12:00:00.000Z');
 const at = (seconds: number): string => new Date(NOW + seconds * 1_000).toISOString();
@@ -82,16 +82,16 @@ for (const [matchExpressions = [], expected] of EXPRESSIONS) {
 
 test('a pod blocks the drain after its termination deadline, and its finalizer is named', () => {
   const held = { finalizers: ['example.net/reporter'] };
-  assert.equal(stuckTerminating(pod('web', held), NOW), undefined);
-  assert.equal(stuckTerminating(pod('web', { ...held, endsBy: at(600) }), NOW), undefined);
-  const late = stuckTerminating(pod('web', { ...held, endsBy: at(-60) }), NOW);
+  assert.equal(blockerIfStuckTerminating(pod('web', held), NOW), undefined);
+  assert.equal(blockerIfStuckTerminating(pod('web', { ...held, endsBy: at(600) }), NOW), undefined);
+  const late = blockerIfStuckTerminating(pod('web', { ...held, endsBy: at(-60) }), NOW);
   assert.equal(late?.by, 'end');
   assert.match(late.because, /^it should have terminated by .*; finalizer example\.net\/reporter holds it$/);
 });
 
 test('a pod counts as created after the cordon only beyond a margin for clock skew', () => {
-  assert.equal(createdAfterCordon(pod('web', { createdAt: at(5) }), at(0)), false);
-  assert.equal(createdAfterCordon(pod('web', { createdAt: at(15) }), at(0)), true);
+  assert.equal(wasPodCreatedAfterCordon(pod('web', { createdAt: at(5) }), at(0)), false);
+  assert.equal(wasPodCreatedAfterCordon(pod('web', { createdAt: at(15) }), at(0)), true);
 });
 
 const instances = (...changes: readonly Partial<PodView>[]): readonly PodView[] =>
@@ -175,7 +175,7 @@ for (const one of DEREGISTRATION_CASES) {
   });
 }
 
-test('blockedPodsText() lists only the first pods, while blockedPodsKey() depends on all of them', () => {
+test('blockedPodsText() lists only the first pods, while blockedPodsFingerprint() depends on all of them', () => {
   const blocked = ['a', 'b', 'c'].map((name): BlockedPod => ({
     pod: `default/${name}`,
     by: 'eviction',
@@ -183,6 +183,6 @@ test('blockedPodsText() lists only the first pods, while blockedPodsKey() depend
   }));
   assert.equal(blockedPodsText(blocked, 1), 'default/a: it is so; and 2 more');
   assert.equal(blockedPodsText([]), '');
-  assert.equal(blockedPodsKey(blocked), blockedPodsKey(blocked.toReversed()));
-  assert.notEqual(blockedPodsKey(blocked), blockedPodsKey(blocked.slice(1)));
+  assert.equal(blockedPodsFingerprint(blocked), blockedPodsFingerprint(blocked.toReversed()));
+  assert.notEqual(blockedPodsFingerprint(blocked), blockedPodsFingerprint(blocked.slice(1)));
 });

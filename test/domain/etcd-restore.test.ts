@@ -5,7 +5,7 @@ import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { planRestore, revisionBump } from '../../domain/zone/operations/restore.ts';
+import { planRestore, etcdRevisionBumpForRestore } from '../../domain/zone/operations/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';
 import { activeZone } from './zone-fixtures.ts';
@@ -63,7 +63,7 @@ suite('restore plan', () => {
 
   test('never reuses etcd revisions, even after repeated restores from older backups', () => {
     const after = (lastRevision: string, ...seen: string[]) =>
-      Number(lastRevision) + revisionBump({ lastRevision }, seen);
+      Number(lastRevision) + etcdRevisionBumpForRestore({ lastRevision }, seen);
     const first = after('2250', '3000');
     assert.ok(first > 3000 + 999_000_000);
     // A second restore from the same or an older backup starts above the revisions of the first.
@@ -74,7 +74,8 @@ suite('restore plan', () => {
 
   test('does not reuse revisions if a restored etcd was lost before it was backed up', () => {
     const [first = 0, second = 0] = [0, 60_000].map(
-      (later) => 2250 + revisionBump({ lastRevision: '2250' }, [], Date.parse('2026-01-01') + later),
+      (later) =>
+        2250 + etcdRevisionBumpForRestore({ lastRevision: '2250' }, [], Date.parse('2026-01-01') + later),
     );
     assert.ok(second > first + 10_000_000);
     assert.ok(Number.isSafeInteger(second + 1_000_000_000));

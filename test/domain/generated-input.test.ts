@@ -16,7 +16,7 @@ import { monthlyCosts } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { recipeSchema, recipeSources } from '../../domain/recipe.ts';
-import { applyPlanText, planApply } from '../../domain/services/plan/apply.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
@@ -208,7 +208,7 @@ test('a fuzzed services file is planned or refused with a path', () => {
   return fc.assert(
     property(example('services.yml'), servicesSchema, (services) => {
       const plan = planApply({ ground: zoneState, services, running: {}, options, prune: false });
-      assert.ok(applyPlanText(plan, zoneState));
+      assert.ok(formatServicesApplyPlan(plan, zoneState));
     }),
     settings,
   );

@@ -1,7 +1,7 @@
 /** HTTPS for public names: what `https` in a zone file changes, and which certificates are ordered and when. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { publicHostNames, nextOrderAttemptAt } from '../../domain/discovery/https.ts';
+import { publicHostNames, certificateOrderRetryTime } from '../../domain/discovery/https.ts';
 import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -9,7 +9,7 @@ import { parse } from '../../domain/input/parse.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { qualifiedRoutingDefinition } from '../../domain/services/plan/roll.ts';
+import { routingDefinitionWithFqdns } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { activeZone, planOf, zoneSpec } from './zone-fixtures.ts';
@@ -72,7 +72,7 @@ test('an endpoint without a scheme is https in a zone with https, and is otherwi
   const definedIn = (spec: Parameters<typeof activeZone>[0]) => {
     const zoneState = zoneStateOf({ ...activeZone(spec), made: [] }, undefined);
     const { web } = resolveEndpoints(zoneState, read(known));
-    const definition = qualifiedRoutingDefinition('web', web!, zoneState.publicDomain ?? zoneState.domain);
+    const definition = routingDefinitionWithFqdns('web', web!, zoneState.publicDomain ?? zoneState.domain);
     return [definition.scheme, definition.publicNames, serviceUrls('web', definition, zoneState)];
   };
   assert.deepEqual(definedIn({}), ['tcp', [], []]);
@@ -119,7 +119,7 @@ test('a service that requires sign-in is reachable only by its own host names, a
   const endpoint = (more: object) => ({ name: 'www', port: 8443, scheme: 'http', ...more });
   const staff = read({ public_endpoints: [endpoint({ enable_sso_proxy: true })] });
   const zoneState = zoneStateOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
-  const definition = qualifiedRoutingDefinition('web', resolveEndpoints(zoneState, staff)['web']!, DOMAIN);
+  const definition = routingDefinitionWithFqdns('web', resolveEndpoints(zoneState, staff)['web']!, DOMAIN);
   assert.equal(definition.signIn, true);
   assert.deepEqual(serviceUrls('web', definition, zoneState), [
     `https://web.${DOMAIN}/`,
@@ -166,7 +166,8 @@ test("certificates cover each of the services' host names and the border's", () 
 
 test("a failed certificate order is retried with exponential backoff, and not before the CA's retry time", () => {
   const now = Date.parse('2030-01-31T12:00:00Z');
-  const wait = (error: string, failures: number) => (nextOrderAttemptAt(error, failures, now) - now) / MINUTE;
+  const wait = (error: string, failures: number) =>
+    (certificateOrderRetryTime(error, failures, now) - now) / MINUTE;
   assert.deepEqual(
     [1, 2, 3, 4, 20].map((failures) => wait('dns', failures)),
     [5, 10, 20, 40, 24 * 60],

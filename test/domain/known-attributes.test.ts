@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planChange } from '../../domain/services/plan/change.ts';
-import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
+import { planServiceChange } from '../../domain/services/plan/change.ts';
+import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
@@ -21,7 +21,7 @@ const SERVICES = {
 const plan = (service: keyof typeof SERVICES, known?: readonly string[]) => {
   const described = { containers: [{ name: 'app', image: 'app:1', port: 80 }], ...SERVICES[service] };
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
-  return planChange({
+  return planServiceChange({
     zone: 'zone03',
     service,
     spec,
@@ -49,7 +49,7 @@ test('newer attributes are refused if the border reports none', () => {
 
 test('a current border supports all attributes, and an older one only those it reports', () => {
   for (const service of Object.keys(SERVICES) as (keyof typeof SERVICES)[])
-    assert.ok(plan(service, newerServiceAttributes()));
+    assert.ok(plan(service, borderVersionDependentAttributes()));
   assert.ok(plan('surge', ['strategy.surge']));
   assert.throws(() => plan('port', ['strategy.surge']), /host_port/);
 });

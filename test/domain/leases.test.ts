@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
+import { temporalNamespaceOwningZone, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
-  fenceOf,
+  fencingTokenOf,
   holdsLock,
   isFenceValid,
   nextLockState,
@@ -51,7 +51,7 @@ const holders = ({ holders: all }: LockState) => all.map(({ operation }) => oper
 describe('admission', () => {
   test('only the earliest of several requests gets the lock', () => {
     const lock = heldBy(request('c', 3), request('a', 1), request('b', 2));
-    assert.deepEqual(fenceOf(lock), { zone: 'zone03', epoch: 1, number: 1, operation: 'a.1' });
+    assert.deepEqual(fencingTokenOf(lock), { zone: 'zone03', epoch: 1, number: 1, operation: 'a.1' });
     assert.deepEqual(holders(lock), ['a.1']);
     assert.equal(holdsLock(lock, request('b')), false);
   });
@@ -84,17 +84,26 @@ describe('an adoption', () => {
     const held = heldBy(request('a'));
     assert.equal(nextLockState(held, [request('b', 1), adoption], observed()), held);
     const next = settled(held, [request('b', 1), adoption], observed({ 'a.1': 'ended' }));
-    assert.deepEqual(fenceOf(next), { zone: 'zone03', epoch: 2, number: 3, operation: 'adoption.1' });
+    assert.deepEqual(fencingTokenOf(next), { zone: 'zone03', epoch: 2, number: 3, operation: 'adoption.1' });
     assert.equal(next.adopted, AT);
   });
 
   test('takes the zone from another Temporal namespace only when it gets its lease', () => {
     const theirs = { ...heldBy(request('a')), namespace: 'theirs' };
     const released = nextLockState(theirs, [adoption], observed({ 'a.1': 'lost' }));
-    assert.deepEqual([released.operation, owningNamespace(theirs, released, 'mine')], ['', 'theirs']);
+    assert.deepEqual(
+      [released.operation, temporalNamespaceOwningZone(theirs, released, 'mine')],
+      ['', 'theirs'],
+    );
     const given = nextLockState(released, [adoption], observed({ 'a.1': 'lost' }, released.since));
-    assert.deepEqual([given.operation, owningNamespace(released, given, 'mine')], ['adoption.1', 'mine']);
-    assert.equal(owningNamespace(initialLockState('zone03'), heldBy(request('a')), 'mine'), 'mine');
+    assert.deepEqual(
+      [given.operation, temporalNamespaceOwningZone(released, given, 'mine')],
+      ['adoption.1', 'mine'],
+    );
+    assert.equal(
+      temporalNamespaceOwningZone(initialLockState('zone03'), heldBy(request('a')), 'mine'),
+      'mine',
+    );
   });
 
   test('locks out operations that started earlier or run in another namespace', () => {
@@ -115,7 +124,7 @@ describe('a child operation', () => {
   test("runs under its parent's fence, even after the parent has ended", () => {
     assert.deepEqual(holders(family), ['parent.1', 'child.1']);
     assert.equal(settled(family, [request('next', 2)], observed({ 'parent.1': 'ended' })), family);
-    assert.deepEqual(fenceOf(family), fenceOf(heldBy(request('parent'))));
+    assert.deepEqual(fencingTokenOf(family), fencingTokenOf(heldBy(request('parent'))));
   });
 
   test('is queued normally if its parent does not hold the lock', () => {
@@ -191,13 +200,13 @@ describe('operations on services', () => {
 
   test('end individually, and the next operation on that service starts while the others continue', () => {
     const over = nextLockState(both, [again], observed({ 'web.1': 'ended' }));
-    const carried = fenceOf(both, turnOf(both, 'web'));
+    const carried = fencingTokenOf(both, turnOf(both, 'web'));
     assert.deepEqual([isFenceValid(both, carried), isFenceValid(over, carried)], [true, false]);
     const next = settled(over, [again], observed({ 'web.1': 'ended' }));
     assert.deepEqual(holders(next), ['api.1', 'again.1']);
     assert.deepEqual(turnOf(next, 'again'), { number: 4, operation: 'again.1' });
     assert.ok(
-      isFenceValid(next, fenceOf(both, turnOf(both, 'api'))),
+      isFenceValid(next, fencingTokenOf(both, turnOf(both, 'api'))),
       "the other operation's fence stays valid",
     );
   });
@@ -214,7 +223,7 @@ describe('operations on services', () => {
   });
 
   test('reject a zone-wide fence, such as an older release would issue', () => {
-    assert.equal(isFenceValid(both, fenceOf(both)), false);
+    assert.equal(isFenceValid(both, fencingTokenOf(both)), false);
   });
 
   test('release the zone when the last of them ends', () => {

@@ -9,7 +9,7 @@ import { readFileUpToLimit } from '../../connections/read-limited.ts';
 import { inputLimitIssue, USER_INPUT_LIMITS, LIMIT_MESSAGES } from '../../domain/input/limits.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { lexemesWithinLimits } from '../../domain/input/yaml-limits.ts';
+import { tokenizeYamlWithinLimits } from '../../domain/input/yaml-limits.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 
 const lines = (count: number, line: (at: number) => string): string =>
@@ -63,7 +63,7 @@ suite('a file', () => {
 });
 
 suite('before a file is parsed', () => {
-  const check = (text: string) => lexemesWithinLimits(text, (limit) => new Error(LIMIT_MESSAGES[limit]));
+  const check = (text: string) => tokenizeYamlWithinLimits(text, (limit) => new Error(LIMIT_MESSAGES[limit]));
   const aliases = (count: number): string => `\nb: [${'*a,'.repeat(count)}]`;
   // Each anchor has 1,000 keys and values, or 100,000 characters.
   const cases: readonly (readonly [

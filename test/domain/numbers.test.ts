@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planChange } from '../../domain/services/plan/change.ts';
+import { planServiceChange } from '../../domain/services/plan/change.ts';
 import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/plan/roll.ts';
 import {
   servicePodSettingsOf,
@@ -73,7 +73,7 @@ test('percentages in batch and canary are of num_instances and rounded up, also 
   const running = [
     { generation: 1, version: serviceVersionOf(servicePodSettingsOf(wanted.spec)), first: 1, count: 12 },
   ];
-  assert.deepEqual(planChange({ ...wanted, running })?.batches, [5, 8]);
+  assert.deepEqual(planServiceChange({ ...wanted, running })?.batches, [5, 8]);
 });
 
 const withResources = (resources: object) => request(1, {}, { resources });

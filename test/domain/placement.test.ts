@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import {
   workerNodesInGroup,
   placeService,
-  placeOnRemainingWorkers,
+  placementAfterNodeRemoval,
   type WorkerNode,
 } from '../../domain/services/plan/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
@@ -45,7 +45,7 @@ test('adding or removing a worker node moves at most one instance, and only if n
     assert.ok(lost(without, withIt).length <= (isTaken && others.length >= count ? 1 : 0));
     assert.deepEqual(lost(withIt, without), isTaken ? [one!.machine] : [], 'the remaining nodes are kept');
     // A removed node is replaced by the node that would have been chosen without it.
-    assert.deepEqual(placeOnRemainingWorkers(service, withIt, others), without);
+    assert.deepEqual(placementAfterNodeRemoval(service, withIt, others), without);
   });
   fc.assert(property, settings);
 });
@@ -96,6 +96,6 @@ test("a node that is recreated in its slot takes the old node's place under its 
   const [first, second] = [worker(0), worker(1)];
   const recreated = { ...first, instanceId: 'i-new' };
   const before = { group: 'all', nodes: { 'worker-0': 'i-0', 'worker-1': 'i-1' } };
-  const { nodes } = placeOnRemainingWorkers('web', before, [recreated, second]);
+  const { nodes } = placementAfterNodeRemoval('web', before, [recreated, second]);
   assert.deepEqual(nodes, { 'worker-0': 'i-new', 'worker-1': 'i-1' });
 });

@@ -6,7 +6,7 @@ import {
   validateSteps,
   requireOutput,
   output,
-  outputsUsed,
+  findOutputReferences,
   resolveOutputs,
   type PlannedStep,
   type StepName,
@@ -51,10 +51,10 @@ for (const [what, steps, message] of [
 const ROLE: StepName<'role'> = 'role';
 const VPC: StepName<'vpc'> = 'vpc';
 
-test('outputsUsed() finds outputs at any depth', () => {
+test('findOutputReferences() finds outputs at any depth', () => {
   const plan = { a: [output('x')], b: { c: output(ROLE, 'arn') }, d: 1 };
   assert.deepEqual(
-    outputsUsed(plan).map(({ $from, field }) => [$from, field]),
+    findOutputReferences(plan).map(({ $from, field }) => [$from, field]),
     [
       ['x', 'id'],
       ['role', 'arn'],

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import {
-  quorumLossWhileDown,
-  projectMembershipChange,
+  whyMemberOutageLosesQuorum,
+  predictQuorumAfterChange,
   type EtcdMember,
   type MembershipChange,
 } from '../../domain/etcd/quorum.ts';
@@ -141,7 +141,7 @@ const describeChange = (change: MembershipChange): string =>
 suite('the effect of a membership change on quorum', () => {
   for (const { members, change, because = [], first = [], after, keptDuring } of CASES) {
     test(`${members}: ${describeChange(change)} is ${because.length === 0 ? 'allowed' : 'refused'}`, () => {
-      const projection = projectMembershipChange(cluster(members), change);
+      const projection = predictQuorumAfterChange(cluster(members), change);
       assert.equal(projection.allowed, because.length === 0, projection.reasons.join('; '));
       assert.equal(projection.reasons.length, because.length, projection.reasons.join('; '));
       for (const [at, expected] of because.entries()) assert.match(projection.reasons[at] ?? '', expected);
@@ -163,12 +163,12 @@ suite('the effect of a membership change on quorum', () => {
     for (const word of [1, 2, 3, 4, 5, 6, 7].flatMap(words)) {
       for (const at of Array(word.length).keys()) {
         for (const change of [remove(at), promote(at)]) {
-          const { allowed, before, after, first } = projectMembershipChange(cluster(word), change);
+          const { allowed, before, after, first } = predictQuorumAfterChange(cluster(word), change);
           if (allowed)
             assert.ok(before.kept && after.kept && after.voters > 0, `${word} ${describeChange(change)}`);
           for (const id of first) {
             assert.ok(
-              projectMembershipChange(cluster(word), remove(Number(id))).allowed,
+              predictQuorumAfterChange(cluster(word), remove(Number(id))).allowed,
               `${word}: ${id} can be removed`,
             );
           }
@@ -180,7 +180,7 @@ suite('the effect of a membership change on quorum', () => {
   });
 });
 
-test('quorumLossWhileDown() reports if taking a member down for replacement loses quorum', () => {
+test('whyMemberOutageLosesQuorum() reports if taking a member down for replacement loses quorum', () => {
   const table = [
     ['V', 0, undefined],
     ['VL', 1, undefined],
@@ -190,5 +190,5 @@ test('quorumLossWhileDown() reports if taking a member down for replacement lose
     ['VVv', 0, '1 of 3 voters would be healthy (director-2 not), 2 needed'],
   ] as const;
   for (const [members, id, expected] of table)
-    assert.equal(quorumLossWhileDown(cluster(members), String(id)), expected, members);
+    assert.equal(whyMemberOutageLosesQuorum(cluster(members), String(id)), expected, members);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { canonicalListing } from '../../domain/image/archive.ts';
+import { canonicalArchiveListing } from '../../domain/image/archive.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { recipeSchema } from '../../domain/recipe.ts';
@@ -66,8 +66,8 @@ for (const [name, yaml, path, expected] of wrong) {
 test('the listing is the same in any order, and differs by path, mode and contents', () => {
   const entry = { path: 'a', mode: 0o644, bytes: 1, sha256: 'aa' };
   const other = { path: 'b', mode: 0o755, bytes: 1, sha256: 'bb' };
-  assert.equal(canonicalListing([entry, other]), canonicalListing([other, entry]));
+  assert.equal(canonicalArchiveListing([entry, other]), canonicalArchiveListing([other, entry]));
   for (const change of [{ path: 'c' }, { mode: 0o755 }, { sha256: 'cc' }]) {
-    assert.notEqual(canonicalListing([{ ...entry, ...change }]), canonicalListing([entry]));
+    assert.notEqual(canonicalArchiveListing([{ ...entry, ...change }]), canonicalArchiveListing([entry]));
   }
 });

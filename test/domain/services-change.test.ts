@@ -9,13 +9,13 @@ import {
   serviceChangeText,
   removedInstances,
   isRoll,
-  planChangeOrThrow,
-  planChange,
+  planServiceChangeOrThrow,
+  planServiceChange,
   type ChangeRequest,
 } from '../../domain/services/plan/change.ts';
 import { specDifferenceLines } from '../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { placeService } from '../../domain/services/plan/placement.ts';
@@ -62,10 +62,13 @@ suite('a running service', () => {
     ['changing drain_seconds', specOf({ drain_seconds: 7 }), 'no instance of web', 'no instance of web'],
   ] as const)
     test(`keeps its other instances when ${what}`, () => {
-      const plan = planChangeOrThrow(running({ spec }));
+      const plan = planServiceChangeOrThrow(running({ spec }));
       assert.ok(!isRoll(plan));
       assert.deepEqual(
-        [instancesText('web', addedInstances(plan)), instancesText('web', removedInstances(plan))],
+        [
+          formatServiceInstanceRange('web', addedInstances(plan)),
+          formatServiceInstanceRange('web', removedInstances(plan)),
+        ],
         [started, stopped],
       );
       assert.match(serviceChangeText(plan, first.spec), /^web: web@1…[35] stay \(/);
@@ -77,21 +80,21 @@ suite('a running service', () => {
       { restart: true },
       { running: [first.next, { ...first.next, generation: 2, first: 6 }] },
     ]) {
-      const plan = planChangeOrThrow(running(more));
+      const plan = planServiceChangeOrThrow(running(more));
       assert.ok(isRoll(plan));
       assert.equal(plan.next.first, more.running ? 11 : 6);
     }
   });
 
   test('needs no change if nothing differs, and can only scale down if the zone has no worker nodes', () => {
-    assert.equal(planChange(running()), undefined);
+    assert.equal(planServiceChange(running()), undefined);
     const nowhere = running({ spec: specOf({ num_instances: 'all' }), workers: [] });
-    assert.throws(() => planChange(nowhere), InvalidInput);
+    assert.throws(() => planServiceChange(nowhere), InvalidInput);
     assert.throws(
-      () => planChange(running({ spec: specOf({ num_instances: 6 }), workers: [] })),
+      () => planServiceChange(running({ spec: specOf({ num_instances: 6 }), workers: [] })),
       InvalidInput,
     );
-    assert.ok(planChange(running({ spec: specOf({ num_instances: 4 }), workers: [] })));
+    assert.ok(planServiceChange(running({ spec: specOf({ num_instances: 4 }), workers: [] })));
   });
 });
 
@@ -100,7 +103,7 @@ suite('a service that runs on some of the worker nodes', () => {
     const spec = specOf({ num_instances: count });
     const { next, placement } = planRoll({ ...running({ spec }), running: [] });
     const at = { ...running({ spec, specified: spec, running: [next] }), placedAt: placement };
-    return { placement, plan: planChange({ ...at, ...more }) };
+    return { placement, plan: planServiceChange({ ...at, ...more }) };
   };
 
   test('moves only if a new worker node outranks one of its nodes', () => {

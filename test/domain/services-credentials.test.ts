@@ -12,11 +12,11 @@ import {
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import {
-  isPlacedOrStandby,
+  isAssignedOrStandbyNode,
   placeService,
-  placeOnRemainingWorkers,
+  placementAfterNodeRemoval,
 } from '../../domain/services/plan/placement.ts';
-import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
+import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/services/plan/roll.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
@@ -121,7 +121,7 @@ test('the plan lists the credentials', () => {
   const service = { zone: 'zone03', service: 'web', domain: 'zone03.example.com' };
   const zone = { workers: someWorkers(3), hasServicesAuthority: true };
   const text = (credentials: readonly object[]) =>
-    rollText(planRoll({ ...service, ...zone, spec: spec(credentials), running: [], options }));
+    formatRollPlan(planRoll({ ...service, ...zone, spec: spec(credentials), running: [], options }));
   assert.match(
     text([{ name: 'web', enable_client: false }]),
     /^ {2}keys {7}web \(server\), generated on each node/m,
@@ -159,20 +159,22 @@ test("certificates are issued to a service's nodes and to their substitutes, eve
   for (const leaving of placed) {
     const remaining = workers.filter(({ instanceId }) => instanceId !== leaving);
     // The record is updated after the node is removed, and ignores cordons.
-    const recorded = placeOnRemainingWorkers('web', placement, remaining);
+    const recorded = placementAfterNodeRemoval('web', placement, remaining);
     for (const { instanceId: one } of workers)
       for (const { instanceId: other } of workers) {
         const isOpen = (id: string) => placed.includes(id) || ![one, other].includes(id);
         const open = remaining.filter(({ instanceId }) => isOpen(instanceId));
-        for (const id of Object.values(placeOnRemainingWorkers('web', placement, open).nodes)) {
+        for (const id of Object.values(placementAfterNodeRemoval('web', placement, open).nodes)) {
           substitutes.add(id);
-          assert.ok(isPlacedOrStandby('web', placement, workers, id), `${id} for ${leaving}`);
-          assert.ok(isPlacedOrStandby('web', recorded, remaining, id), `${id} once ${leaving} is gone`);
+          assert.ok(isAssignedOrStandbyNode('web', placement, workers, id), `${id} for ${leaving}`);
+          assert.ok(isAssignedOrStandbyNode('web', recorded, remaining, id), `${id} once ${leaving} is gone`);
         }
       }
   }
   assert.ok(substitutes.size > 4);
-  assert.ok(workers.some(({ instanceId }) => !isPlacedOrStandby('web', placement, workers, instanceId)));
+  assert.ok(
+    workers.some(({ instanceId }) => !isAssignedOrStandbyNode('web', placement, workers, instanceId)),
+  );
 });
 
 test('a pod that is waiting for its credentials is reported as such', () => {

@@ -6,24 +6,24 @@ import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { RoutingClaims } from '../../domain/discovery/claims.ts';
+import type { ClaimedHostNamesAndPorts } from '../../domain/discovery/claims.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { applyPlanText, planApply } from '../../domain/services/plan/apply.ts';
-import { planChangeOrThrow } from '../../domain/services/plan/change.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
+import { planServiceChangeOrThrow } from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { disruptionBudget, statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import {
   highestInstanceNumber,
   planRoll,
   rollOptionsSchema,
-  rollText,
+  formatRollPlan,
   type RollRequest,
 } from '../../domain/services/plan/roll.ts';
 import { someWorkers } from './workers.ts';
-import { servicesSchema, servicesText } from '../../domain/services/spec/spec.ts';
+import { servicesSchema, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 
 const services = (more: object = {}, image = 'web:2') =>
   parse(
@@ -111,7 +111,7 @@ test('a roll is refused if its version is already running, or if it has no worke
   const { definition: definedAs, spec: specified } = first;
   const same = { ...request({ running: [first.next] }), definedAs, specified };
   assert.throws(
-    () => planChangeOrThrow(same),
+    () => planServiceChangeOrThrow(same),
     (error) =>
       error instanceof ZonewrightError &&
       error.type === 'Conflict' &&
@@ -148,7 +148,7 @@ test('the same request gives the same plan, and its text describes the roll', ()
     containers: { web: 80 },
     drainSeconds: 60,
   });
-  assert.match(rollText(plan), /web: replace web@1…5 \(old\) by web@6…10 \([0-9a-f]{12}\)/);
+  assert.match(formatRollPlan(plan), /web: replace web@1…5 \(old\) by web@6…10 \([0-9a-f]{12}\)/);
 });
 
 test('a generation is a StatefulSet with no replicas, a start ordinal and no in-place updates', () => {
@@ -219,7 +219,7 @@ test('apply starts, rolls, adjusts or skips each service, and removes unlisted o
     ['gone'],
   );
   assert.match(
-    applyPlanText(again(), zoneState()),
+    formatServicesApplyPlan(again(), zoneState()),
     /gone: is running but is not in the file; --prune stops it/,
   );
   assert.notEqual(again(services(), true).hash, again().hash);
@@ -283,7 +283,7 @@ test('one_per_node limits the instances to the number of nodes and sets pod anti
     /num_instances: 4 — expected at most 3, the number of eligible worker nodes, because one_per_node is set/;
   assert.throws(() => planRoll(request({ spec: spec(4) })), expected);
   const running = [of(1, 1, 3, serviceVersionOf(servicePodSettingsOf(spec(3))))];
-  assert.throws(() => planChangeOrThrow(request({ spec: spec(4), running })), expected);
+  assert.throws(() => planServiceChangeOrThrow(request({ spec: spec(4), running })), expected);
   assert.equal(planRoll(request({ spec: spec('all') })).next.count, 3);
   assert.equal(planRoll(request()).object.spec.template.spec.affinity.podAntiAffinity, undefined);
 });
@@ -323,7 +323,7 @@ test("an empty writable volume is given to the container's user; one with data o
 test('services give the same plan after a round trip through the zone store', () => {
   const volumes = { '/usr/bin/node': '/usr/bin/node', '/usr/lib': '/lib', '/srv': '/srv:rw' };
   const written = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes }] });
-  const kept = parse(servicesSchema, JSON.parse(servicesText(written).text), 'kept');
+  const kept = parse(servicesSchema, JSON.parse(serializeServicesSpec(written).text), 'kept');
   const hashOf = (file: typeof written) =>
     planApply({ ground: zoneState(), services: file, running: {}, options, prune: false }).hash;
   assert.equal(hashOf(kept), hashOf(written));
@@ -336,8 +336,11 @@ test('a plan contains everything that its text shows: notes, differences and pla
     'test',
   );
   const first = planApply({ ground: zoneState(), services: file, running: {}, options, prune: false });
-  assert.match(applyPlanText(first, zoneState()), /nodes +worker-0, worker-1, worker-2\n/);
-  assert.match(applyPlanText(first, zoneState()), /note: worse: image "app" has neither tag nor digest/);
+  assert.match(formatServicesApplyPlan(first, zoneState()), /nodes +worker-0, worker-1, worker-2\n/);
+  assert.match(
+    formatServicesApplyPlan(first, zoneState()),
+    /note: worse: image "app" has neither tag nor digest/,
+  );
   assert.equal(first.notes['worse']?.length, 1);
   const [{ next, definition, placement, spec } = assert.fail()] = first.rolls;
   const web = {
@@ -358,7 +361,7 @@ test('a plan contains everything that its text shows: notes, differences and pla
       prune: false,
     });
   assert.match(
-    applyPlanText(again({}), zoneState({ web })),
+    formatServicesApplyPlan(again({}), zoneState({ web })),
     /unchanged: web \(on worker-0, worker-1, worker-2\)/,
   );
   assert.deepEqual(again({}).placements, { web: placement });
@@ -366,13 +369,13 @@ test('a plan contains everything that its text shows: notes, differences and pla
 });
 
 test('a name or port of another running service is refused, even if that service is not in the file', () => {
-  const running = (definition: RoutingClaims) => ({
+  const running = (definition: ClaimedHostNamesAndPorts) => ({
     shop: {
       generations: [of(1, 1, 2)],
       definition: { scheme: 'http' as const, port: 80, drainSeconds: 60, ...definition },
     },
   });
-  const apply = (definition: RoutingClaims, file = services()) =>
+  const apply = (definition: ClaimedHostNamesAndPorts, file = services()) =>
     planApply({ ground: zoneState(), services: file, running: running(definition), options, prune: true });
   assert.equal(apply({ publicNames: ['shop2.zone03.example.com'] }).rolls.length, 1);
   assert.throws(
@@ -389,13 +392,13 @@ test('a name or port of another running service is refused, even if that service
   );
 });
 
-test('instancesText() formats a range of instances', () => {
+test('formatServiceInstanceRange() formats a range of instances', () => {
   assert.deepEqual(
     [
       [3, 5],
       [3, 1],
       [3, 0],
-    ].map(([first = 0, count = 0]) => instancesText('web', { first, count })),
+    ].map(([first = 0, count = 0]) => formatServiceInstanceRange('web', { first, count })),
     ['web@3…7', 'web@3', 'no instance of web'],
   );
   assert.equal(highestInstanceNumber([of(1, 1, 3), of(2, 9, 1)]), 9);

@@ -9,7 +9,7 @@ import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
-import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
+import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/services/plan/roll.ts';
 import {
   secretNamesInKeys,
   withSecretVersion,
@@ -144,7 +144,7 @@ const options = rollOptionsSchema.parse({});
 test('a plan lists each secret with its version, and is refused if a version is unresolved', () => {
   const request = { zone: 'zone03', service: 'web', domain: 'zone03.example.com', workers: someWorkers(3) };
   const plan = (spec: ServicesSpec[string]) => planRoll({ ...request, spec, running: [], options });
-  const text = rollText(plan(resolved(['token'])));
+  const text = formatRollPlan(plan(resolved(['token'])));
   assert.match(text, /^ {2}secret {5}token, version 0123456789ab, in \/run\/secrets\/token$/m);
   const unresolved = read(['token'])['web']!;
   assert.throws(

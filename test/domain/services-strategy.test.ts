@@ -2,14 +2,19 @@ import fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planChange } from '../../domain/services/plan/change.ts';
-import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
+import { planServiceChange } from '../../domain/services/plan/change.ts';
+import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import { planSurgeSteps } from '../../domain/services/plan/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/plan/roll.ts';
+import {
+  planRoll,
+  rollOptionsSchema,
+  formatRollPlan,
+  type RollRequest,
+} from '../../domain/services/plan/roll.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { parseStored } from '../../domain/store/formats.ts';
+import { parseStoredDocument } from '../../domain/store/formats.ts';
 import { someWorkers } from './workers.ts';
 
 const specOf = (strategy?: object, count = 8) => {
@@ -50,7 +55,7 @@ test("a plan follows the service's strategy and shows it", () => {
   assert.deepEqual(plan.batches, [1, 3, 5, 7, 8]);
   assert.deepEqual(plan.canary, { count: 1, pauseSeconds: 60 });
   assert.deepEqual([plan.soakSeconds, plan.onFailure], [30, 'roll-back']);
-  const text = rollText(plan);
+  const text = formatRollPlan(plan);
   for (const line of [
     '  batches    1 + 2 + 2 + 2 + 1 of 8 instances',
     '  canary     1 alongside the old instances, for 60 s',
@@ -69,7 +74,7 @@ test('a metric gate without a Prometheus server is refused', () => {
 
 test('a stored metric gate with a password in its URL is read without it, and cannot be rolled', () => {
   const gate = { query: 'errors', below: 1, prometheus: 'http://reader:hunter2@10.0.0.9:9090' };
-  const spec = parseStored(serviceSchema, { ...specOf(), strategy: { gate } }, 'a record');
+  const spec = parseStoredDocument(serviceSchema, { ...specOf(), strategy: { gate } }, 'a record');
   assert.doesNotMatch(JSON.stringify(spec), /hunter2/);
   assert.throws(
     () => planRoll({ ...request(), spec }),
@@ -81,9 +86,12 @@ test('a metric gate with a secret needs an explicit server and a border that sup
   const gate = { query: 'errors', below: 1, auth: { secret: 'token' } };
   assert.throws(() => specOf({ gate }), /gate\.prometheus: \(missing\)/);
   const wanted = request({ gate: { ...gate, prometheus: 'https://metrics.example.com' } });
-  assert.match(rollText(planRoll(wanted)), /at https:\/\/metrics\.example\.com, with secret token\n/);
+  assert.match(formatRollPlan(planRoll(wanted)), /at https:\/\/metrics\.example\.com, with secret token\n/);
   const known = ['query', 'below', 'prometheus'].map((name) => `strategy.gate.${name}`);
-  assert.throws(() => planChange({ ...wanted, known }), /gate\.auth\.secret: .*zonewright migrate zone03/);
+  assert.throws(
+    () => planServiceChange({ ...wanted, known }),
+    /gate\.auth\.secret: .*zonewright migrate zone03/,
+  );
 });
 
 test('roll options override the strategy', () => {
@@ -100,7 +108,7 @@ test('a first deployment has no canary, and a canary can cover all instances', (
 test('changing the strategy keeps the version and the instances', () => {
   const plain = planRoll(request());
   const running = [{ ...eight, version: plain.next.version }];
-  const change = planChange({ ...request(careful, {}, running), specified: plain.spec });
+  const change = planServiceChange({ ...request(careful, {}, running), specified: plain.spec });
   assert.deepEqual([change && 'runs' in change, planRoll(request(careful)).next], [true, plain.next]);
 });
 
@@ -151,7 +159,9 @@ for (const [limits, expected] of [
   test(`with ${JSON.stringify(limits)} the highest-numbered old instances are stopped first`, () => {
     const { moves = [] } = planRoll(request(limits));
     const text = moves.map((move) =>
-      'start' in move ? `${move.start}` : `−${move.stop.map((one) => instancesText('web', one)).join()}`,
+      'start' in move
+        ? `${move.start}`
+        : `−${move.stop.map((one) => formatServiceInstanceRange('web', one)).join()}`,
     );
     assert.deepEqual(text, expected);
   });

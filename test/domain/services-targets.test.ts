@@ -1,7 +1,7 @@
 /** The Prometheus scrape targets that `monitoring_endpoints` produce. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { hasDynamicTargets, scrapeTargets } from '../../domain/services/state/metrics-targets.ts';
+import { hasDynamicScrapeTargets, scrapeTargets } from '../../domain/services/state/metrics-targets.ts';
 import { recordedService } from './recorded-service.ts';
 
 const zone = (...monitoring_endpoints: object[]) => ({
@@ -18,7 +18,7 @@ test('by default all planned instances are scraped over TLS, whether or not they
       labels: { job: 'web', __scheme__: 'https', service: 'web', zone: 'zone03' },
     },
   ]);
-  assert.equal(hasDynamicTargets(one), false);
+  assert.equal(hasDynamicScrapeTargets(one), false);
 });
 
 test('a "dynamic" endpoint is scraped only on serving instances, independently of other endpoints', () => {
@@ -26,7 +26,7 @@ test('a "dynamic" endpoint is scraped only on serving instances, independently o
     { port: 9100, type: 'static' },
     { port: 81, type: 'dynamic', scheme: 'http', job_name: 'w' },
   );
-  assert.equal(hasDynamicTargets(two), true);
+  assert.equal(hasDynamicScrapeTargets(two), true);
   const [, dynamic] = scrapeTargets(two, SERVING);
   assert.deepEqual(dynamic, {
     targets: ['2.web.zone.local:81'],

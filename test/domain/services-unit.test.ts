@@ -6,7 +6,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
+import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { systemdServicePauseContainer } from '../../domain/services/kubernetes/unit.ts';
 import { someWorkers } from './workers.ts';
@@ -33,7 +33,7 @@ const planOf = (more: object = {}) => {
 
 test("a placeholder pod has the unit's port, health check and credentials", () => {
   const plan = planOf({ health: { path: '/healthz' } });
-  assert.match(rollText(plan), /unit +myservice@\.service of the machines' image/);
+  assert.match(formatRollPlan(plan), /unit +myservice@\.service of the machines' image/);
   assert.deepEqual([plan.next.count, plan.definition.port, plan.definition.containers], [2, 1234, undefined]);
   const { metadata, spec } = plan.object.spec.template;
   assert.equal((metadata.labels as Record<string, string>)['zonewright.dev/unit'], 'true');

@@ -9,7 +9,11 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { readServices } from '../../clients/services/read-services.ts';
-import { serviceChangeText, planChange, type ServiceChange } from '../../domain/services/plan/change.ts';
+import {
+  serviceChangeText,
+  planServiceChange,
+  type ServiceChange,
+} from '../../domain/services/plan/change.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
@@ -262,7 +266,7 @@ suite('plans', () => {
   const stored = (more: object): ServiceSpec =>
     serviceSchema.parse({ num_instances: 1, containers: [{ ...APP, ...more }] });
   const plan = (spec: ServiceSpec, version?: string, specified = spec): ServiceChange | undefined =>
-    planChange({
+    planServiceChange({
       zone: 'zone03',
       service: 'web',
       domain: 'zone03.example.com',

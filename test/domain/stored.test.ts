@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
-import { proofChecks, proofVerdict } from '../../domain/etcd/proof.ts';
+import { checkRestoredSnapshot, proofVerdict } from '../../domain/etcd/proof.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
-import { parseStored, declareStoredFormat } from '../../domain/store/formats.ts';
+import { parseStoredDocument, declareStoredFormat } from '../../domain/store/formats.ts';
 import { newManifest, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { backup } from './backup-fixture.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
@@ -19,15 +19,15 @@ test('unknown fields from a newer release are read and written back unchanged', 
     ...written,
     spec: { ...written.spec, moons: 3, workers: [{ ...pool, orbit: { low: true } }] },
   };
-  const read = parseStored(zoneManifestSchema, newer, 'the manifest');
+  const read = parseStoredDocument(zoneManifestSchema, newer, 'the manifest');
   assert.deepEqual(JSON.parse(JSON.stringify(read)), newer);
-  assert.deepEqual(parseStored(zoneManifestSchema, written, 'the manifest'), manifest);
+  assert.deepEqual(parseStoredDocument(zoneManifestSchema, written, 'the manifest'), manifest);
 });
 
 test('a value of the wrong type is still refused', () => {
   const wrong = { ...written, spec: { ...written.spec, moons: 3, zone: 'three' } };
   assert.throws(
-    () => parseStored(zoneManifestSchema, wrong, 'the manifest'),
+    () => parseStoredDocument(zoneManifestSchema, wrong, 'the manifest'),
     (error) => {
       assert.ok(error instanceof InvalidInput);
       return /zone: "three"/.test(error.message) && !/moons/.test(error.message);
@@ -41,10 +41,10 @@ test('rules for user input do not apply to a stored specification, but those of 
     zone: 99,
     kubernetes: { ...written.spec.kubernetes, serviceCidr: '10.64.0.0/16' },
   };
-  assert.deepEqual(parseStored(zoneManifestSchema, { ...written, spec }, 'the manifest').spec, spec);
+  assert.deepEqual(parseStoredDocument(zoneManifestSchema, { ...written, spec }, 'the manifest').spec, spec);
   assert.throws(() => zoneManifestSchema.parse({ ...written, spec }));
   assert.throws(
-    () => parseStored(zoneManifestSchema, { ...written, zone: '' }, 'the manifest'),
+    () => parseStoredDocument(zoneManifestSchema, { ...written, zone: '' }, 'the manifest'),
     InvalidInput,
   );
 });
@@ -59,16 +59,23 @@ test('migrations run in order from the format of the document, which is 1 if abs
     }),
   }));
   declareStoredFormat(schema, { newest: 3, migrations });
-  const stepsFrom = (format?: number): number[] => parseStored(schema, { format, steps: [] }, 'it').steps;
+  const stepsFrom = (format?: number): number[] =>
+    parseStoredDocument(schema, { format, steps: [] }, 'it').steps;
   assert.deepEqual([undefined, 1, 2, 3].map(stepsFrom), [[1, 2], [1, 2], [2], []]);
   assert.throws(() => stepsFrom(4), /at most 3; a newer release wrote this document, so upgrade zonewright/);
-  assert.equal(parseStored(zoneManifestSchema, { ...written, format: undefined }, 'the manifest').format, 1);
+  assert.equal(
+    parseStoredDocument(zoneManifestSchema, { ...written, format: undefined }, 'the manifest').format,
+    1,
+  );
 });
 
 test('a fence that has lost only its holders is not mistaken for one of 0.1.0', () => {
   const fence = { zone: 'zone03', epoch: 1, number: 4, operation: 'roll.1' };
-  assert.deepEqual(parseStored(lockStateSchema, fence, 'the fence').holders, []);
-  assert.throws(() => parseStored(lockStateSchema, { ...fence, since: 'noon' }, 'the fence'), /holders/);
+  assert.deepEqual(parseStoredDocument(lockStateSchema, fence, 'the fence').holders, []);
+  assert.throws(
+    () => parseStoredDocument(lockStateSchema, { ...fence, since: 'noon' }, 'the fence'),
+    /holders/,
+  );
 });
 
 test('a snapshot record of 0.1.0 supports only the hash comparison that it recorded', () => {
@@ -77,15 +84,18 @@ test('a snapshot record of 0.1.0 supports only the hash comparison that it recor
     { hash: 'before', compactRevision: '10' },
     { hash: 'after', compactRevision: '20' },
   ];
-  const record = parseStored(snapshotRecordSchema, { ...rest, hashes }, 'the record');
+  const record = parseStoredDocument(snapshotRecordSchema, { ...rest, hashes }, 'the record');
   const verdictFor = (hash: string, compactRevision: string): string => {
     const restored = { revision, nonce: rest.nonce, keys: rest.keys, hash: { hash, compactRevision } };
-    return proofVerdict(proofChecks(record, { object: rest, restored }));
+    return proofVerdict(checkRestoredSnapshot(record, { object: rest, restored }));
   };
   assert.equal(verdictFor('after', '20'), 'proven');
   assert.equal(verdictFor('before', '20'), 'not proven');
   assert.equal(verdictFor('after', '30'), 'partly proven');
-  assert.throws(() => parseStored(snapshotRecordSchema, { ...rest, hashes: [] }, 'the record'), /hash/);
+  assert.throws(
+    () => parseStoredDocument(snapshotRecordSchema, { ...rest, hashes: [] }, 'the record'),
+    /hash/,
+  );
 });
 
 test('a proof of 0.1.0 that could not compare everything counts as partly proven', () => {
@@ -100,7 +110,7 @@ test('a proof of 0.1.0 that could not compare everything counts as partly proven
     endedAt,
   };
   const verdictFor = (verdict: string, outcome: string): string =>
-    parseStored(
+    parseStoredDocument(
       proofRecordSchema,
       { ...proof, verdict, checks: [{ check: 'HashKV', outcome, text: '' }] },
       'the proof',

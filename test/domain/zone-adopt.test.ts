@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planAdoption, type AdoptionInput, type ListedResource } from '../../domain/zone/operations/adopt.ts';
-import { withEntry, withoutEntries, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import {
+  withManifestEntry,
+  withoutManifestEntries,
+  type ZoneManifest,
+} from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';
@@ -49,7 +53,7 @@ test('an instance that is only in the manifest is missing, and one that is only 
   assert.deepEqual(gone.missing, [
     { what: `worker-0 (${id})`, remedy: 'zonewright node replace zone03 worker-0' },
   ]);
-  const unknown = withoutEntries(manifest, ['machines/worker-0/instance'], AT);
+  const unknown = withoutManifestEntries(manifest, ['machines/worker-0/instance'], AT);
   const plan = planAdoption(adoptionInput({ manifest: unknown }), false);
   assert.deepEqual(
     plan.strays.map((one) => [one.id, one.operation]),
@@ -64,7 +68,7 @@ test('a host outside EC2 is not reported as missing', () => {
   assert.ok(instance?.ref);
   const ref = { ...instance.ref, id: 'i-ffff0123456789ab' };
   const listed = listedOf(manifest).filter(({ step }) => step !== instance.step);
-  const withHost = withEntry(manifest, { ...instance, kind: 'host', ref }, AT);
+  const withHost = withManifestEntry(manifest, { ...instance, kind: 'host', ref }, AT);
   assert.deepEqual(planAdoption(adoptionInput({ manifest: withHost, listed }), false).missing, []);
 });
 
@@ -74,7 +78,7 @@ test('a partly created machine is reported for removal, and its resources are no
   const { ref: _, ...begun } = instance;
   const step = 'machines/worker-5/instance';
   const owner = { ...begun.owner, step, operation: 'join-zone03-worker-5.1' };
-  const half = withEntry(manifest, { ...begun, step, owner }, AT);
+  const half = withManifestEntry(manifest, { ...begun, step, owner }, AT);
   const late = { kind: 'instance' as const, id: 'i-0123', step, operation: owner.operation };
   const plan = planAdoption(adoptionInput({ manifest: half, listed: [...listedOf(manifest), late] }), true);
   assert.deepEqual(plan.halfMade, [{ what: 'worker-5', remedy: 'zonewright node remove zone03 worker-5' }]);

@@ -1,7 +1,12 @@
 import { parse } from '../../domain/input/parse.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { resources } from '../../domain/resources/index.ts';
-import { newManifest, withEntry, withState, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import {
+  newManifest,
+  withManifestEntry,
+  withZoneState,
+  type ZoneManifest,
+} from '../../domain/zone/state/manifest.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
@@ -65,7 +70,7 @@ export function activeZone(
   const made = plan.steps.reduce(
     (manifest, { step, kind, name }) => {
       const owner = { environment: plan.environment, operation: 'create', step, incarnation: 1, name };
-      return withEntry(
+      return withManifestEntry(
         manifest,
         { step, kind, owner, plan: {}, ref: refOf({ kind, name }, `id-of-${step}`) },
         at,
@@ -73,7 +78,7 @@ export function activeZone(
     },
     newManifest(plan, spec, at, facts),
   );
-  return withState(made, 'active', at);
+  return withZoneState(made, 'active', at);
 }
 
 /** A seeded random number generator. */

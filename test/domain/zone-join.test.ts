@@ -6,8 +6,8 @@ import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import {
   zoneOverview,
   machineNames,
-  selectEntries,
-  withEntry,
+  selectManifestEntries,
+  withManifestEntry,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
@@ -78,10 +78,14 @@ test("the plan's hash depends on the pool, the slot and the resources that the j
   assert.equal(new Set(hashes).size, 3);
   assert.equal(plan(pools, { pool: 0 }).hash, hashes[0]);
   const subnet = pools.made.find(({ step }) => step === 'network/subnet-private-a')!;
-  const moved = withEntry(pools, { ...subnet, ref: { id: 'subnet-other' } }, AT);
+  const moved = withManifestEntry(pools, { ...subnet, ref: { id: 'subnet-other' } }, AT);
   assert.notEqual(plan(moved, { pool: 0 }).hash, hashes[0]);
   // Another worker joining in the meantime does not change the plan for this slot.
-  const grown = withEntry(pools, { ...subnet, step: 'machines/worker-3/instance', kind: 'instance' }, AT);
+  const grown = withManifestEntry(
+    pools,
+    { ...subnet, step: 'machines/worker-3/instance', kind: 'instance' },
+    AT,
+  );
   assert.equal(plan(grown, { pool: 0, machine: 'worker-7' }).hash, hashes[2]);
 });
 
@@ -130,7 +134,8 @@ test('a zone is full when its addresses, its pod range or its three directors ar
   assert.throws(() => plan(small), { type: 'Conflict', message: /all 2 of its worker slots are in use/ });
   const entry = small.made.find(({ kind }) => kind === 'instance')!;
   const directors = [1, 2].reduce(
-    (manifest, slot) => withEntry(manifest, { ...entry, step: `machines/director-${slot}/instance` }, AT),
+    (manifest, slot) =>
+      withManifestEntry(manifest, { ...entry, step: `machines/director-${slot}/instance` }, AT),
     small,
   );
   assert.throws(() => plan(directors, { role: 'director' }), {
@@ -149,7 +154,7 @@ test("a removal pins the instance id and lists exactly the machine's resources",
   const manifest = zone();
   const instanceId = 'id-of-machines/worker-1/instance';
   const request = { machine: 'worker-1', instanceId, force: false, last: false };
-  const parts = selectEntries(manifest, { prefixes: ['machines/worker-1/'] });
+  const parts = selectManifestEntries(manifest, { prefixes: ['machines/worker-1/'] });
   const removal = planMachineRemoval(zoneOverview(manifest), parts, request);
   assert.equal(removal.node, `${instanceId}.worker.zone.local`);
   assert.ok(
@@ -191,7 +196,7 @@ test('a partly created machine keeps its slot, and can be removed without an ins
     type: 'Conflict',
     message: /slot is taken/,
   });
-  const parts = selectEntries(manifest, { prefixes: ['machines/worker-1/'] });
+  const parts = selectManifestEntries(manifest, { prefixes: ['machines/worker-1/'] });
   const request = { machine: 'worker-1', force: false, last: false };
   const removal = planMachineRemoval(zoneOverview(manifest), parts, request);
   assert.deepEqual([removal.instanceId, removal.node], ['', undefined]);

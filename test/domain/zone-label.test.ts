@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { planLabels, labelChangesSchema } from '../../domain/zone/operations/label.ts';
-import { withEntry } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry } from '../../domain/zone/state/manifest.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { groupLabels } from '../../domain/zone/spec/node-labels.ts';
+import { labelsForSchedulingGroups } from '../../domain/zone/spec/node-labels.ts';
 import { activeZone } from '../decisions/zones.ts';
 
-const FRONTENDS = Object.keys(groupLabels(['frontends']))[0] ?? '';
+const FRONTENDS = Object.keys(labelsForSchedulingGroups(['frontends']))[0] ?? '';
 const { manifest } = activeZone();
 assert.ok(manifest);
 const machine = 'worker-0';
@@ -45,7 +45,7 @@ test("a group label changes the node's groups in the manifest, and the plan list
   const plan = planLabels(manifest, web({}), { machine, labels: { [FRONTENDS]: 'true' } });
   assert.deepEqual(plan.before, { [FRONTENDS]: null });
   assert.match(plan.services['web'] ?? '', /may run here from its next change on/);
-  const labelled = withEntry(manifest, plan.admission, manifest.updatedAt);
+  const labelled = withManifestEntry(manifest, plan.admission, manifest.updatedAt);
   const groupsOf = (one: typeof manifest) =>
     zoneStateOf(one, undefined).workers.find((worker) => worker.machine === machine)?.groups;
   assert.deepEqual([groupsOf(manifest), groupsOf(labelled)], [[], ['frontends']]);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Dns } from '../../domain/network/dns.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { findLiveRecords, uncheckedRecordsText } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, uncheckedDnsRecordsWarning } from '../../domain/zone/dns/live-records.ts';
 import { activeZone, zoneFacts } from './zone-fixtures.ts';
 
 const { environmentHostedZoneId: _, ...facts } = zoneFacts();
@@ -32,7 +32,7 @@ test('if DNS does not respond, the records are reported as unchecked', async () 
   );
   assert.deepEqual(records.names, []);
   assert.match(
-    uncheckedRecordsText('zone03', records) ?? '',
+    uncheckedDnsRecordsWarning('zone03', records) ?? '',
     /DNS does not respond, so any of them may point at zone03/,
   );
 });

@@ -3,7 +3,11 @@ import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
-import { nextToDelete, planDestroy, SLOW_TO_DELETE_KINDS } from '../../domain/zone/operations/destroy.ts';
+import {
+  nextResourcesToDelete,
+  planDestroy,
+  SLOW_TO_DELETE_KINDS,
+} from '../../domain/zone/operations/destroy.ts';
 import {
   zoneOverview,
   machineNames,
@@ -11,11 +15,11 @@ import {
   resourceRefsByStep,
   assertZoneActive,
   newManifest,
-  selectEntries,
-  withEntry,
+  selectManifestEntries,
+  withManifestEntry,
   withStepDependencies,
-  withoutEntries,
-  withState,
+  withoutManifestEntries,
+  withZoneState,
   zoneManifestSchema,
   ZONE_STATES,
   type ManifestEntry,
@@ -40,7 +44,7 @@ function manifestOf(seed: number, count = Infinity): ZoneManifest {
   const plan = planOf(someSpec(seed));
   const made = dependencyLayers(plan.steps).flat().slice(0, count);
   return made.reduce(
-    (manifest, { step, kind }) => withEntry(manifest, entry(step, kind), AT),
+    (manifest, { step, kind }) => withManifestEntry(manifest, entry(step, kind), AT),
     newManifest(plan, zoneSpec(someSpec(seed)), AT),
   );
 }
@@ -60,12 +64,12 @@ test('a manifest that names an unknown kind is refused', () => {
   );
 });
 
-test('withEntry() adds or replaces an entry in place, and withoutEntries() ignores missing ones', () => {
+test('withManifestEntry() adds or replaces an entry in place, and withoutManifestEntries() ignores missing ones', () => {
   const { ref: _, ...begun } = entry('a');
-  let manifest = withEntry(manifestOf(1, 0), begun, LATER);
+  let manifest = withManifestEntry(manifestOf(1, 0), begun, LATER);
   assert.deepEqual([...resourceRefsByStep(manifest.made)], []);
-  for (const step of ['a', 'b']) manifest = withEntry(manifest, entry(step), LATER);
-  manifest = withEntry(manifest, entry('a', 'vpc', 'second'), LATER);
+  for (const step of ['a', 'b']) manifest = withManifestEntry(manifest, entry(step), LATER);
+  manifest = withManifestEntry(manifest, entry('a', 'vpc', 'second'), LATER);
   assert.deepEqual(
     [...resourceRefsByStep(manifest.made)].map(([step, { id }]) => [step, id]),
     [
@@ -74,18 +78,18 @@ test('withEntry() adds or replaces an entry in place, and withoutEntries() ignor
     ],
   );
   assert.equal(manifest.updatedAt, LATER);
-  manifest = withoutEntries(withoutEntries(manifest, ['a'], LATER), ['a'], LATER);
+  manifest = withoutManifestEntries(withoutManifestEntries(manifest, ['a'], LATER), ['a'], LATER);
   assert.deepEqual(
     manifest.made.map(({ step }) => step),
     ['b'],
   );
 });
 
-test('withState() allows only valid state transitions', () => {
+test('withZoneState() allows only valid state transitions', () => {
   const reached = (from: (typeof ZONE_STATES)[number]) =>
     ZONE_STATES.filter((state) => {
       try {
-        return withState({ ...manifestOf(1, 0), state: from }, state, LATER).state === state;
+        return withZoneState({ ...manifestOf(1, 0), state: from }, state, LATER).state === state;
       } catch (error) {
         assert.ok(error instanceof ZonewrightError && error.type === 'Conflict');
         return false;
@@ -119,7 +123,7 @@ for (let seed = 1; seed <= 15; seed++) {
 
 test('planDestroy() deletes resources without recorded dependencies in reverse order of creation', () => {
   const manifest = ['a', 'b', 'c'].reduce(
-    (current, step) => withEntry(current, entry(step), AT),
+    (current, step) => withManifestEntry(current, entry(step), AT),
     manifestOf(1, 0),
   );
   assert.deepEqual(
@@ -132,7 +136,7 @@ test('planDestroy() deletes resources without recorded dependencies in reverse o
 
 test('planDestroy() terminates on cyclic dependencies', () => {
   const manifest = ['a', 'b'].reduce(
-    (current, step) => withEntry(current, entry(step), AT),
+    (current, step) => withManifestEntry(current, entry(step), AT),
     manifestOf(1, 0),
   );
   const cyclic = { ...manifest, needs: { a: ['b'], b: ['a'] } };
@@ -157,21 +161,24 @@ test('entries are selected by step or prefix, and machine names are sorted numer
     'machines/worker-2/instance',
     'machines/border-0/x',
   ];
-  const manifest = steps.reduce((current, step) => withEntry(current, entry(step), AT), manifestOf(1, 0));
+  const manifest = steps.reduce(
+    (current, step) => withManifestEntry(current, entry(step), AT),
+    manifestOf(1, 0),
+  );
   assert.deepEqual(machineNames(manifest), ['border-0', 'worker-2', 'worker-10']);
-  const found = selectEntries(manifest, { steps: ['network/vpc'], prefixes: ['machines/worker-1'] });
+  const found = selectManifestEntries(manifest, { steps: ['network/vpc'], prefixes: ['machines/worker-1'] });
   assert.deepEqual(
     found.map(({ step }) => step),
     ['network/vpc', 'machines/worker-10/instance'],
   );
-  assert.deepEqual(selectEntries(manifest, {}), []);
+  assert.deepEqual(selectManifestEntries(manifest, {}), []);
   assert.deepEqual(zoneOverview(manifest).machines, ['border-0', 'worker-2', 'worker-10']);
 });
 
 test('a machine that joined later is deleted before its dependencies, which are removed from the manifest with it', () => {
   const joined = 'machines/worker-7/instance';
   const plain = manifestOf(1);
-  const grown = withEntry(
+  const grown = withManifestEntry(
     withStepDependencies(plain, { [joined]: ['network/vpc'] }),
     entry(joined, 'instance'),
     AT,
@@ -180,7 +187,7 @@ test('a machine that joined later is deleted before its dependencies, which are 
     .flat()
     .map(({ step }) => step);
   assert.ok(order.indexOf(joined) < order.indexOf('network/vpc'));
-  assert.deepEqual(withoutEntries(grown, [joined], AT), { ...plain, updatedAt: AT });
+  assert.deepEqual(withoutManifestEntries(grown, [joined], AT), { ...plain, updatedAt: AT });
 });
 
 test('operations change active zones only', () => {
@@ -200,14 +207,14 @@ test('planDestroy() deletes all instances and NAT gateways first, in parallel', 
 });
 
 test('routes and in-cluster resources need no deletion, and leave the manifest when the zone is destroyed', () => {
-  let manifest = withState(activeZone().manifest ?? assert.fail(), 'destroying', AT);
-  for (let next = nextToDelete(manifest); next.length > 0; next = nextToDelete(manifest))
-    manifest = withoutEntries(
+  let manifest = withZoneState(activeZone().manifest ?? assert.fail(), 'destroying', AT);
+  for (let next = nextResourcesToDelete(manifest); next.length > 0; next = nextResourcesToDelete(manifest))
+    manifest = withoutManifestEntries(
       manifest,
       next.map(({ step }) => step),
       AT,
     );
   const kindsIn = ({ made }: typeof manifest) => [...new Set(made.map(({ kind }) => kind))].toSorted();
   assert.deepEqual(kindsIn(manifest), ['delegation-set', 'discovery-member', 'node-admission', 'route']);
-  assert.deepEqual(kindsIn(withState(manifest, 'destroyed', AT)), ['delegation-set']);
+  assert.deepEqual(kindsIn(withZoneState(manifest, 'destroyed', AT)), ['delegation-set']);
 });

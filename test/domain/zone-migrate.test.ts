@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planMigration, type MigrateRequest } from '../../domain/zone/operations/migrate.ts';
@@ -10,7 +10,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 const sample = new URL('../fixtures/releases/0.1.0/stored/store/zones/zone03/manifest.json', import.meta.url);
-const old = readStored(zoneManifestSchema, readFileSync(sample, 'utf8'), 'the sample');
+const old = parseStoredJsonText(zoneManifestSchema, readFileSync(sample, 'utf8'), 'the sample');
 const current = activeZone({ border: { instanceType: 't3.small', count: 2 } }).manifest as ZoneManifest;
 
 function plan(manifest: ZoneManifest, changes: Partial<MigrateRequest> = {}) {

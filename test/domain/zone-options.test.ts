@@ -7,7 +7,11 @@ import { planUpgrade } from '../../domain/upgrade.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { planJoin } from '../../domain/zone/operations/join.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
-import { withEntry, withoutEntries, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import {
+  withManifestEntry,
+  withoutManifestEntries,
+  type ZoneManifest,
+} from '../../domain/zone/state/manifest.ts';
 import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { labelAndTagLines, ingressRuleLines } from '../../domain/zone/operations/print-plan.ts';
@@ -107,7 +111,10 @@ test('changed labels are updated in place, including after an interrupted update
   const all = ['worker-0 old- tier=b', 'worker-1 old- tier=b', 'worker-2 old-'];
   assert.deepEqual(labelChanges(manifest), all);
   const [first = assert.fail()] = update(manifest, { workers: workers('b') }).labels;
-  assert.deepEqual(labelChanges(withEntry(manifest, first.admission, manifest.updatedAt)), all.slice(1));
+  assert.deepEqual(
+    labelChanges(withManifestEntry(manifest, first.admission, manifest.updatedAt)),
+    all.slice(1),
+  );
   assert.deepEqual(
     labelChanges(manifest, { workers: workers('a').toReversed(), labels: { old: 'yes' } }),
     [],
@@ -140,7 +147,7 @@ test("an update, a replacement or an upgrade never discards a worker's data volu
     [['worker-1', false]],
   );
   assert.throws(() => update(manifest, { workers: [pool, pool] }), /no node pool has room for worker-1/);
-  const waiting = withoutEntries(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
+  const waiting = withoutManifestEntries(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
   const replace = (options = {}) =>
     planMachineReplacement(waiting, { machine: 'worker-1', force: false, ...options }, nodeUserData);
   assert.ok('machines/worker-1/data-volume' in replace().join.uses);

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
+import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
 import {
   expectedDnsAnswers,
-  recordsUnchanged,
+  areDnsRecordsUnchanged,
   zonesBehindWildcardRecord,
   type Route53RecordSet,
 } from '../../domain/zone/dns/environment-records.ts';
@@ -103,7 +103,7 @@ test('records that were pointed at a third zone in the meantime are not moved', 
 test('existing health checks are not reused, and a full promotion has no weighted records', () => {
   const more = sharing(50, weightedRecord('zone02', 90), weightedRecord('zone03', 10));
   assert.deepEqual([more.checks?.length, more.records[0]?.weighted?.healthCheckId], [2, undefined]);
-  assert.ok(recordsUnchanged(sharing(10, weightedRecord('zone02', 90), weightedRecord('zone03', 10))));
+  assert.ok(areDnsRecordsUnchanged(sharing(10, weightedRecord('zone02', 90), weightedRecord('zone03', 10))));
   const all = plan([weightedRecord('zone02', 50), weightedRecord('zone03', 50)]);
   assert.deepEqual([all.from, all.records.length, all.records[0]?.weighted], ['zone02', 1, undefined]);
 });
@@ -112,13 +112,13 @@ test('sharing is refused if no other zone can take the remaining traffic', () =>
   for (const sets of [[], [to('zone03')]])
     assert.throws(() => sharing(10, ...sets), { type: 'Conflict', message: /point at no other zone/ });
   const record = { format: 1, promoted: 'zone02', shares: { zone02: 90, zone03: 0 }, updatedAt: '' } as const;
-  assert.match(trafficBlockingDestroyReason('zone03', record) ?? '', /send 0 % of traffic to it/);
+  assert.match(whyTrafficBlocksZoneDestroy('zone03', record) ?? '', /send 0 % of traffic to it/);
 });
 
 test('repeating a promotion changes nothing, and withdrawing removes the records', () => {
-  assert.ok(recordsUnchanged(plan([to('zone03')])));
-  assert.ok(!recordsUnchanged(plan([to('zone02')])));
-  assert.ok(!recordsUnchanged(plan([])));
+  assert.ok(areDnsRecordsUnchanged(plan([to('zone03')])));
+  assert.ok(!areDnsRecordsUnchanged(plan([to('zone02')])));
+  assert.ok(!areDnsRecordsUnchanged(plan([])));
   const withdrawn = plan([to('zone03')], [], true);
   assert.deepEqual([withdrawn.from, withdrawn.to, withdrawn.records], ['zone03', undefined, []]);
   const message = /DNS records of "prod\.example\.com" point at zone02, not at zone03/;
@@ -143,14 +143,14 @@ test("dnsNamesPointingAtZone() finds records by the borders' name and by their a
   ]);
 });
 
-test('trafficBlockingDestroyReason() reports a promoted zone and one with an unfinished promotion', () => {
+test('whyTrafficBlocksZoneDestroy() reports a promoted zone and one with an unfinished promotion', () => {
   const record = { format: 1, updatedAt: '2026-01-01T00:00:00.000Z', promoted: 'zone02' } as const;
   const promotion = { zone: 'zone03', operation: 'promote.1' };
-  assert.match(trafficBlockingDestroyReason('zone02', record) ?? '', /it is the promoted zone/);
+  assert.match(whyTrafficBlocksZoneDestroy('zone02', record) ?? '', /it is the promoted zone/);
   assert.match(
-    trafficBlockingDestroyReason('zone03', { ...record, promotion }) ?? '',
+    whyTrafficBlocksZoneDestroy('zone03', { ...record, promotion }) ?? '',
     /"promote\.1" began to promote it/,
   );
-  assert.equal(trafficBlockingDestroyReason('zone03', record), undefined);
-  assert.equal(trafficBlockingDestroyReason('zone03', undefined), undefined);
+  assert.equal(whyTrafficBlocksZoneDestroy('zone03', record), undefined);
+  assert.equal(whyTrafficBlocksZoneDestroy('zone03', undefined), undefined);
 });

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planLabels } from '../../domain/zone/operations/label.ts';
-import { withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planMachineReplacement, type ReplaceRequest } from '../../domain/zone/operations/replace.ts';
-import { planWorkerChanges } from '../../domain/zone/operations/update.ts';
+import { planWorkerNodeChanges } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 
@@ -28,7 +28,7 @@ function plan(manifest: ZoneManifest, machine: string, options: Partial<ReplaceR
 test("a replacement is in the same pool and inherits the old node's user labels", () => {
   const labels = { 'example.com/old': null, 'example.com/disk': 'ssd' };
   const labelled = planLabels(zone(), { recorded: {} }, { machine: 'worker-1', labels });
-  const { join, remove } = plan(withEntry(zone(), labelled.admission, zone().updatedAt), 'worker-1');
+  const { join, remove } = plan(withManifestEntry(zone(), labelled.admission, zone().updatedAt), 'worker-1');
   assert.deepEqual([join.machine.name, join.machine.instanceType], ['worker-2', 'm6i.large']);
   const admission = join.steps.find(({ kind }) => kind === 'node-admission');
   assert.ok(admission);
@@ -43,7 +43,7 @@ test('if pods can have EBS volumes, a replacement stays in the same availability
   const { spec, ...two } = zone([{ instanceType: 't3.medium', count: 2 }]);
   const successors = (resources: typeof spec.resources) => {
     const workers = spec.workers.map((pool) => ({ ...pool, instanceType: 'm6i.large' }));
-    const moves = planWorkerChanges({ ...two, spec: { ...spec, resources, workers } }, nodeUserData);
+    const moves = planWorkerNodeChanges({ ...two, spec: { ...spec, resources, workers } }, nodeUserData);
     return [
       `worker-0 ${plan({ ...two, spec: { ...spec, resources } }, 'worker-0').join.machine.name}`,
       ...moves.map(({ remove, join }) => `${remove?.machine} ${join?.machine.name}`),

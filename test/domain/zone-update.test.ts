@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planLabels } from '../../domain/zone/operations/label.ts';
-import { withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { schedulingGroupsInLabels } from '../../domain/zone/spec/node-labels.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/zone/operations/update.ts';
@@ -67,7 +67,11 @@ test('a worker that gets a new image keeps its pool and its user labels', () => 
     { machine: 'worker-1', labels: { 'example.com/disk': 'ssd' } },
   );
   const wanted = { spec: zoneSpec({ workers: workers.toReversed() }), imageId: 'ami-0fedcba9876543210' };
-  const plan = planUpdate(withEntry(manifest, labelled.admission, manifest.updatedAt), wanted, nodeUserData);
+  const plan = planUpdate(
+    withManifestEntry(manifest, labelled.admission, manifest.updatedAt),
+    wanted,
+    nodeUserData,
+  );
   const groups = plan.moves
     .slice(-2)
     .map(({ join, remove }) => [remove?.machine, schedulingGroupsInLabels(join?.machine.labels ?? {})]);
@@ -146,7 +150,7 @@ test('the next update completes or reverts an interrupted change of ports', () =
   const [half, ...others] = update(manifest, ports(81)).rules;
   assert.ok(half && others.length === 0);
   const next = (...wanted: number[]) =>
-    update(withEntry(manifest, half, manifest.updatedAt), ports(...wanted))
+    update(withManifestEntry(manifest, half, manifest.updatedAt), ports(...wanted))
       .rules.flatMap(ruleDiffLines)
       .map((line) => line.slice(0, 11));
   assert.deepEqual(next(81), ['+ in tcp 81', '− in tcp 80']);

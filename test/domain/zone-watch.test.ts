@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { decideReplacement, trackDownMachines } from '../../domain/zone/operations/watch.ts';
+import { decideReplacement, mergeDownMachineObservations } from '../../domain/zone/operations/watch.ts';
 import { NO_INSTANCE_STATE, findDownMachines, type DownMachine } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');
@@ -49,11 +49,11 @@ test('an empty slot is reported and left to the operator', () => {
 test('a machine counts as down from when it was first seen down until it recovers', () => {
   const { since, ...one } = off(1, HOUR);
   const { since: _, ...other } = off(2, 0);
-  assert.deepEqual(trackDownMachines([off(1, HOUR)], { off: [one, other] }, before(0)), [
+  assert.deepEqual(mergeDownMachineObservations([off(1, HOUR)], { off: [one, other] }, before(0)), [
     off(1, HOUR),
     off(2, 0),
   ]);
-  assert.deepEqual(trackDownMachines([off(1, HOUR)], { off: [] }, before(0)), []);
+  assert.deepEqual(mergeDownMachineObservations([off(1, HOUR)], { off: [] }, before(0)), []);
   assert.ok(since < before(0));
 });
 
@@ -66,7 +66,7 @@ test('a running machine is replaced only if two sources report it and an API ser
     const found = findDownMachines(seen, { layers: [], silent: { border: ['i-1', 'i-of-no-manifest'] } });
     return decideReplacement(
       RULES,
-      { ...seen, isBlind, off: trackDownMachines([], { off: found }, before(HOUR)) },
+      { ...seen, isBlind, off: mergeDownMachineObservations([], { off: found }, before(HOUR)) },
       fresh,
       NOW,
     );
@@ -99,7 +99,10 @@ test('if hundreds of machines are unresponsive, only some are tracked and none i
   const silent = { Kubernetes: ids.slice(0, 100), border: ids.slice(90, 110) };
   const found = findDownMachines({ active: true, machines: 500, off: [], names }, { layers: [], silent });
   assert.equal(found.length, 51);
-  const { replace, ask, because } = decide(trackDownMachines([], { off: found }, before(HOUR)), 500);
+  const { replace, ask, because } = decide(
+    mergeDownMachineObservations([], { off: found }, before(HOUR)),
+    500,
+  );
   assert.deepEqual([replace, ask?.machine], [undefined, 'worker-90']);
   assert.match(because ?? '', /^more than 50 of 500 machines are off at once/);
 });

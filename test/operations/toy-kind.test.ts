@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { sweepQueries } from '../../activities/zone/sweep-queries.ts';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
-import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
+import { createActivitiesForResourceKind } from '../../activities/runtime/handler-activities.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { VOLUME } from './toy-kind/volume.ts';
@@ -22,7 +22,7 @@ const logger = { log: nothing, trace: nothing, debug: nothing, info: nothing, wa
 
 suite('a newly added resource kind', () => {
   let lab: Laboratory;
-  let clients: Clients;
+  let clients: WorkerAwsClients;
   let connection: NativeConnection;
   let workers: readonly Worker[] = [];
   let running: Promise<unknown> = Promise.resolve();
@@ -46,7 +46,7 @@ suite('a newly added resource kind', () => {
         ...common,
         taskQueue: TASK_QUEUES.aws,
         activities: {
-          ...handlerActivities(VOLUME, handler as never, settings),
+          ...createActivitiesForResourceKind(VOLUME, handler as never, settings),
           ...sweepQueries(clients, { [VOLUME]: handler }, settings),
           ...storeMutations(clients, settings),
         },
@@ -58,7 +58,7 @@ suite('a newly added resource kind', () => {
     for (const worker of workers) worker.shutdown();
     await running;
     await connection.close();
-    for (const client of Object.values(clients)) (client as Clients['ec2']).destroy();
+    for (const client of Object.values(clients)) (client as WorkerAwsClients['ec2']).destroy();
     await closeLaboratory(lab);
   });
 

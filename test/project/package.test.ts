@@ -145,7 +145,7 @@ test('the command runs, and its completion script calls a file of the package', 
   const zonewright = (...args: string[]): string =>
     execFileSync(join(LOCAL, project.bin.zonewright), args, { cwd: home, env: ENV, encoding: 'utf8' });
   assert.equal(zonewright('--version'), `${project.version}\n`);
-  assert.ok(zonewright('completion', 'bash').includes(`'${LOCAL}/dist/clients/cli/main.js'`));
+  assert.ok(zonewright('completion', 'bash').includes(` ${LOCAL}/dist/clients/cli/main.js completion bash `));
 });
 
 test('the compiled worker loads, and gets as far as connecting to Temporal', (t) => {

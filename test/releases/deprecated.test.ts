@@ -25,13 +25,13 @@ import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { operations } from '../../domain/operations.ts';
 import {
   migrateDeprecatedInput,
-  inlineServices,
+  extractInlineServicesSpec,
   inputDeprecationNotes,
 } from '../../domain/operations/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   buildChangeRequest,
-  planChangeOrThrow,
+  planServiceChangeOrThrow,
   type ServiceChange,
 } from '../../domain/services/plan/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
@@ -232,7 +232,7 @@ suite('workflow inputs', () => {
 
   test('services in the input become their hash, and invalid ones are refused', () => {
     const input = inputOf('ApplyServices');
-    const inline = inlineServices(input);
+    const inline = extractInlineServicesSpec(input);
     assert.deepEqual(Object.keys(JSON.parse(inline?.text ?? '') as object), ['web']);
     assert.deepEqual(migrateDeprecatedInput('ApplyServices', input), { ...input, services: inline?.digest });
     assert.throws(
@@ -277,7 +277,7 @@ function plan(service: string, described: object, { hostVolumes, known }: PlanOp
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const ground = zoneStateOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
   const desired = { service, spec, options: rollOptionsSchema.parse({}) };
-  return planChangeOrThrow({ ...buildChangeRequest(ground, desired, undefined), known });
+  return planServiceChangeOrThrow({ ...buildChangeRequest(ground, desired, undefined), known });
 }
 
 suite('services.yml', () => {
@@ -340,13 +340,13 @@ suite('JSON fields', () => {
   test('each is derived from the field that replaced it', () => {
     const rules = { last: 1, hourly: 2, daily: 3, weekly: 4 };
     assert.deepEqual(fields.deprecatedScheduleFields({ rules }), { retention: rules });
-    assert.deepEqual(fields.deprecatedOutcomesFields(['NodeJoin', 'NodeJoin'], [1, 2]), { joins: [1, 2] });
+    assert.deepEqual(fields.deprecatedNodeJoinFields(['NodeJoin', 'NodeJoin'], [1, 2]), { joins: [1, 2] });
     assert.deepEqual(fields.deprecatedRestoreFields({ vpc: {}, role: {} }), { needs: ['role', 'vpc'] });
     const backup = { snapshot: { hash: { revision: '7' } } } as unknown as Backup;
     assert.deepEqual(fields.withSnapshotHashes(backup).snapshot?.hashes, [{ revision: '7' }]);
     const because = 'The disruption budget web needs 2 healthy pods and has 2 currently';
     const load = { evict: [], lost: [], emptied: [], services: [], stay: [] };
-    const { blocked } = fields.withBlockingBudgets({
+    const { blocked } = fields.withDisruptionBudgetNames({
       ...load,
       blocked: [{ pod: 'shop/web-1', by: 'eviction', because }],
     });

@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { NoSuchKey, NotFound, S3Client } from '@aws-sdk/client-s3';
-import type { Clients } from '../../activities/cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 
 export interface MemoryObject {
   readonly text: string;
@@ -11,7 +11,7 @@ export interface MemoryObject {
 }
 
 export interface MemoryCloud {
-  readonly clients: Clients;
+  readonly clients: WorkerAwsClients;
   /** The objects of the one bucket, by key. */
   readonly objects: Map<string, MemoryObject>;
   /** The instances that EC2 describes, by id. */
@@ -46,7 +46,12 @@ export function memoryCloud(): MemoryCloud {
   };
   // The SDK's paginators accept only an instance of the client class.
   const s3: unknown = Object.assign(Object.create(S3Client.prototype), { send });
-  return { clients: { s3, kms: { send }, ec2: { send } } as unknown as Clients, objects, instances, put };
+  return {
+    clients: { s3, kms: { send }, ec2: { send } } as unknown as WorkerAwsClients,
+    objects,
+    instances,
+    put,
+  };
 }
 
 const etagOf = (text: string): string => `"${createHash('md5').update(text).digest('hex')}"`;

@@ -10,7 +10,10 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
-import { environmentMutations, type EnvironmentUpdate } from '../../activities/dns/environment-mutations.ts';
+import {
+  environmentMutations,
+  type EnvironmentDnsStateUpdate,
+} from '../../activities/dns/environment-mutations.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
@@ -22,7 +25,7 @@ import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
 import { externalHostHandler } from '../../activities/machine/host-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
-import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
+import type { InputWithZoneLockLease } from '../../activities/runtime/wrappers.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { machineStoreKeys, machineCertificateProfiles } from '../../activities/pki/machine-document.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
@@ -32,10 +35,14 @@ import { writeArchive } from '../../clients/recipes/pack.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { uploadServicesSpec } from '../../clients/services/send-services.ts';
 import { renderInitialResources, uploadInitialResources } from '../../clients/zones/initial-resources.ts';
-import { canonicalListing, recipeKey } from '../../domain/image/archive.ts';
+import { canonicalArchiveListing, recipeArchiveKey } from '../../domain/image/archive.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import * as values from '../../domain/discovery/values.ts';
-import { changeRetention, withPin, withRetentionRules } from '../../domain/etcd/retention-record.ts';
+import {
+  updateRetentionRecord,
+  withBackupPinned,
+  withRetentionRules,
+} from '../../domain/etcd/retention-record.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState, initialLockState } from '../../domain/lock/leases.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
@@ -47,16 +54,16 @@ import { planApply } from '../../domain/services/plan/apply.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { secretKey, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
-import { planKey, splitPlan } from '../../domain/store/plan.ts';
+import { planKey, serializePlanSplittingUserData } from '../../domain/store/plan.ts';
 import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
-import { initialZoneLayout, placeMachine } from '../../domain/zone/layout/layout.ts';
+import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/layout.ts';
 import { resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import {
-  storedWatchSchema,
+  storedZoneWatchInputSchema,
   zoneWatchStoreKey,
   serializeZoneWatch,
 } from '../../domain/zone/operations/watch.ts';
@@ -142,7 +149,7 @@ async function createZone(
   const mutations = manifestMutations(clients, { dns: undefined as never });
   const opening = creation.inputOf<Parameters<(typeof mutations)['manifest.open']>[0]>('manifest.open');
   const [spec, facts] = [existingZoneSpecSchema.parse(opening.spec), zoneFactsSchema.parse(opening.facts)];
-  const { text } = splitPlan(planZone(spec, facts, nodeUserData), opening);
+  const { text } = serializePlanSplittingUserData(planZone(spec, facts, nodeUserData), opening);
   await planStore(clients.s3, opening.bucket).write(planKey(opening.operation), text, signal);
   await mutations['manifest.open']({ ...opening, spec, facts });
   for (const input of creation.inputsOf<never>('manifest.note')) await mutations['manifest.note'](input);
@@ -199,8 +206,8 @@ async function recordBackup({ cloud: { clients }, bucket, manifest, run }: Recor
   await retentionMutations(clients)['backup.proven'](backup.inputOf('backup.proven'));
   await storeMutations(clients, { bucket })['record.write'](backup.inputOf('record.write'));
   const pin = { actor: 'alice', reason: 'before the upgrade', at: manifest.updatedAt };
-  await changeRetention(s3BackupStore(clients.s3, bucket, signal), manifest.zone, (record) =>
-    withPin(withRetentionRules(record, { daily: 14 }), plan.claim.backup, pin),
+  await updateRetentionRecord(s3BackupStore(clients.s3, bucket, signal), manifest.zone, (record) =>
+    withBackupPinned(withRetentionRules(record, { daily: 14 }), plan.claim.backup, pin),
   );
 }
 
@@ -252,12 +259,15 @@ async function recordServices({ cloud, bucket, manifest, write }: Recording, fol
     sealed: randomBytes(32).toString('base64'),
   };
   cloud.put(secretKey('token'), JSON.stringify(withSecretVersion(undefined, value, new Set())));
-  const definitions = rolls.map(({ service, definition }) => [keys.definitionKey(service), definition]);
+  const definitions = rolls.map(({ service, definition }) => [
+    keys.routingDefinitionKey(service),
+    definition,
+  ]);
   await write('discovery.json', { ...Object.fromEntries(definitions), ...discoveryValues(at) });
 }
 
 const discoveryValues = (at: string): Record<string, unknown> => ({
-  [keys.memberKey('node')]: values.memberSchema.parse({
+  [keys.discoveryMemberKey('node')]: values.memberSchema.parse({
     podCidr: '10.64.0.0/24',
     instanceId: 'i-1',
     name: 'worker-0',
@@ -270,7 +280,7 @@ const discoveryValues = (at: string): Record<string, unknown> => ({
     pod: 'web-g1-1',
     uid: 'uid',
   }),
-  [keys.routerKey('i-2')]: values.routerReportSchema.parse({ revision: 7, drained: 7, at }),
+  [keys.routerReportKey('i-2')]: values.routerReportSchema.parse({ revision: 7, drained: 7, at }),
 });
 
 async function recordEnvironment({
@@ -279,9 +289,9 @@ async function recordEnvironment({
   run,
 }: Recording): Promise<void> {
   // A worker takes the lease off the input before it calls the activity.
-  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentUpdate & LeasedInput>(
-    'environment.note',
-  );
+  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<
+    EnvironmentDnsStateUpdate & InputWithZoneLockLease
+  >('environment.note');
   await environmentMutations(cloud.clients)['environment.note'](promotion);
   const [id, type] = [`backup-${zone}`, 'EtcdBackupRestore'];
   const schedule = storedScheduleSchema.parse({
@@ -293,7 +303,7 @@ async function recordEnvironment({
     input: run(type).input,
   });
   cloud.put(scheduleKey(id), JSON.stringify(schedule));
-  const watch = storedWatchSchema.parse(run('ZoneWatch', 'replaced').input);
+  const watch = storedZoneWatchInputSchema.parse(run('ZoneWatch', 'replaced').input);
   cloud.put(zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
   const outbox: Outbox = { format: 1, began: at, lookedAt: at, events: {} };
   const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;
@@ -305,7 +315,7 @@ async function recordMachines({ cloud, bucket, manifest, write }: Recording): Pr
   const { zone, spec, facts, updatedAt, made } = manifest;
   const layout = initialZoneLayout(spec, zoneFactsSchema.parse(facts));
   for (const role of MACHINE_ROLES)
-    await write(`machine/${role}.json`, machineConfig(layout, placeMachine(spec, role, 0)));
+    await write(`machine/${role}.json`, machineConfig(layout, planMachineInSlot(spec, role, 0)));
   const id = 'i-ffff0123456789ab';
   const invitation = {
     zone,
@@ -326,7 +336,7 @@ async function recordImage({ cloud, run, write }: Recording, folder: string): Pr
   const entries = [
     { path: 'files/motd', mode: 0o644, bytes: text.length, sha256: sha256Hex(text), content: { text } },
   ];
-  const path = `store/${recipeKey(sha256Hex(canonicalListing(entries)))}`;
+  const path = `store/${recipeArchiveKey(sha256Hex(canonicalArchiveListing(entries)))}`;
   await mkdir(dirname(join(folder, path)), { recursive: true });
   await writeArchive(entries, join(folder, path));
 }

@@ -22,7 +22,7 @@ import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { revisionsSchema } from '../../domain/services/state/revisions.ts';
 import { storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
-import { storedWatchSchema } from '../../domain/zone/operations/watch.ts';
+import { storedZoneWatchInputSchema } from '../../domain/zone/operations/watch.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {
@@ -37,7 +37,7 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   secret: [/^store\/secrets\//, storedSecretSchema],
   schedule: [/^store\/schedules\//, storedScheduleSchema],
   environment: [/^store\/environment\.json$/, environmentRecordSchema],
-  watch: [/^store\/watches\//, storedWatchSchema],
+  watch: [/^store\/watches\//, storedZoneWatchInputSchema],
   'operation record': [/^store\/operations\/.*\/\d+\.json$/, operationRecordSchema],
   'sealed key': [/\/key\.sealed$/, sealedKeySchema],
   'machine.json': [/^machine\//, machineConfigSchema],

@@ -13,7 +13,7 @@ import { extract } from 'tar-stream';
 import { z } from 'zod';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
-import { readWatchSettings } from '../../activities/cloud/store/schedules.ts';
+import { readZoneWatchSettings } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/cloud/store/services.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
@@ -21,17 +21,17 @@ import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { listImages } from '../../clients/images/catalog.ts';
 import { readServices } from '../../clients/services/read-services.ts';
-import { canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
+import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
-import { applyPlanText, planApply, type ApplyPlan } from '../../domain/services/plan/apply.ts';
+import { formatServicesApplyPlan, planApply, type ApplyPlan } from '../../domain/services/plan/apply.ts';
 import type { RunningService } from '../../domain/services/state/record.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { isJsonObject, readStored } from '../../domain/store/formats.ts';
+import { isJsonObject, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
 import {
   resourceRefsByStep,
@@ -39,7 +39,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import { requireProvenSnapshot } from '../../domain/zone/operations/restore.ts';
-import { signRenewalRequests } from '../../workers/renewals.ts';
+import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';
 import { documentsAmong, readSamples, SCHEMAS } from './stored-documents.ts';
@@ -57,7 +57,11 @@ const WITHOUT_SCHEMA =
   /\.(pem|yml|md|tar\.gz)$|^(readers|image-tags)\.json$|\/(plan|leases)\.json$|^store\/(services|resources)\//;
 
 const manifestIn = (samples: Samples): ZoneManifest =>
-  readStored(zoneManifestSchema, samples.get(`store/zones/${zone}/manifest.json`) ?? '', 'the manifest');
+  parseStoredJsonText(
+    zoneManifestSchema,
+    samples.get(`store/zones/${zone}/manifest.json`) ?? '',
+    'the manifest',
+  );
 
 /** A store with the samples, in which each certificate is newer than its signing request. */
 function cloudWith(samples: Samples): MemoryCloud {
@@ -95,21 +99,21 @@ for (const release of releases) {
         [],
       );
       for (const { path, text, schema } of documents)
-        assert.deepEqual(lostIn(readStored(schema, text, path), JSON.parse(text)), [], path);
+        assert.deepEqual(lostIn(parseStoredJsonText(schema, text, path), JSON.parse(text)), [], path);
     });
 
     test('every format keeps unknown fields, and refuses a newer format number and invalid JSON by name', () => {
       for (const { path, text, schema } of documents) {
         const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(text), ...fields });
-        const read = readStored(schema, changed({ later: [1] }), path);
+        const read = parseStoredJsonText(schema, changed({ later: [1] }), path);
         assert.deepEqual(isJsonObject(read) && read['later'], [1], path);
         const errorWith = (words: string) => (error: Error) =>
           error.message.includes(path) && error.message.includes(words);
         assert.throws(
-          () => readStored(schema, changed({ format: 99 }), path),
+          () => parseStoredJsonText(schema, changed({ format: 99 }), path),
           errorWith('upgrade zonewright'),
         );
-        assert.throws(() => readStored(schema, text.slice(0, -1), path), errorWith('expected JSON'));
+        assert.throws(() => parseStoredJsonText(schema, text.slice(0, -1), path), errorWith('expected JSON'));
       }
     });
 
@@ -217,14 +221,20 @@ for (const release of releases) {
 
     test('its machines get renewed certificates, in a document with only the keys that they know', async () => {
       const { cloud, machines } = withMachines(samples);
-      assert.deepEqual(await signRenewalRequests(cloud.clients, bucket, signal), { signed: 0, problems: [] });
+      assert.deepEqual(await signCertificateRenewalRequests(cloud.clients, bucket, signal), {
+        signed: 0,
+        problems: [],
+      });
       for (const [key, { text }] of Array.from(cloud.objects))
         if (key.includes('/csr/')) cloud.put(key, text);
       const worker = machines.find(({ plan }) => plan.role === 'worker')?.key ?? '';
       const request = (id: string): string => worker.replace('certificates.json', `csr/${id}.pem`);
       // A worker node may not have the border's certificate.
       cloud.put(request('operator'), cloud.objects.get(request('kube-proxy'))?.text ?? '');
-      assert.deepEqual(await signRenewalRequests(cloud.clients, bucket, signal), { signed: 3, problems: [] });
+      assert.deepEqual(await signCertificateRenewalRequests(cloud.clients, bucket, signal), {
+        signed: 3,
+        problems: [],
+      });
       for (const { key } of machines) {
         assertRenewed(cloud.objects.get(key)?.text ?? '', samples.get(`store/${key}`) ?? '');
         assert.deepEqual(cloud.objects.get(key)?.metadata, { format: '1', 'zonewright-zone': zone });
@@ -278,7 +288,7 @@ describe('what this checkout stores', () => {
     const { format, ...watch } = JSON.parse(text) as Record<string, unknown>;
     assert.equal(format, 1);
     assert.deepEqual(
-      await readWatchSettings(written.clients.s3, bucket, basename(key, '.json'), signal),
+      await readZoneWatchSettings(written.clients.s3, bucket, basename(key, '.json'), signal),
       watch,
     );
   });
@@ -326,7 +336,7 @@ async function planServices(
     options: rollOptionsSchema.parse({}),
     prune: false,
   });
-  return { plan, text: applyPlanText(plan, ground) };
+  return { plan, text: formatServicesApplyPlan(plan, ground) };
 }
 
 interface SampleMachine {
@@ -364,8 +374,8 @@ const keyPaths = (value: unknown): string[] =>
 
 function assertRenewed(renewedText: string, formerText: string): void {
   assert.deepEqual(keyPaths(JSON.parse(renewedText)), keyPaths(JSON.parse(formerText)));
-  const renewed = readStored(machineCertificatesSchema, renewedText, 'the renewed certificates');
-  const former = readStored(machineCertificatesSchema, formerText, 'the former certificates');
+  const renewed = parseStoredJsonText(machineCertificatesSchema, renewedText, 'the renewed certificates');
+  const former = parseStoredJsonText(machineCertificatesSchema, formerText, 'the former certificates');
   assert.deepEqual(renewed.authorities, former.authorities);
   const authorities = Object.values(former.authorities).map((pem) => new X509Certificate(pem ?? ''));
   for (const [id, pem] of Object.entries(former.certificates)) {
@@ -394,5 +404,5 @@ async function digestOfArchive(path: string): Promise<string> {
     const { name, mode = 0, size = 0 } = entry.header;
     entries.push({ path: name, mode, bytes: size, sha256: sha256Hex(await textOf(entry)) });
   }
-  return sha256Hex(canonicalListing(entries));
+  return sha256Hex(canonicalArchiveListing(entries));
 }

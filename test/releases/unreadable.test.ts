@@ -16,15 +16,15 @@ import { renderedResourceQueries } from '../../activities/zone/initial-resource-
 import { readStoredCa } from '../../activities/pki/authority-store.ts';
 import { findOperationRecord, readOperationRecords } from '../../clients/operations/records.ts';
 import { readStoredArchiveChecksum } from '../../clients/recipes/upload.ts';
-import { listManifests, listManifestsFor } from '../../clients/zones/manifests.ts';
+import { listZoneManifests, listManifestsToFindZone } from '../../clients/zones/manifests.ts';
 import { canRemoveLeftovers, type InterruptedOperation } from '../../domain/operations/terminated.ts';
-import { definitionKey } from '../../domain/discovery/keys.ts';
-import { projectRegistrations } from '../../domain/discovery/projection.ts';
+import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
+import { buildRoutesFromRegistrations } from '../../domain/discovery/projection.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
-import { changeRetention, withRetentionRules } from '../../domain/etcd/retention-record.ts';
+import { updateRetentionRecord, withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { storedSecretSchema, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
-import { readStored } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readSamples } from './stored-documents.ts';
 
@@ -107,15 +107,18 @@ test('an unreadable manifest is skipped by listings, and stops callers that need
   const cloud = sampleCloud();
   cloud.put('zones/zone04/manifest.json', '<html>');
   const errors: Error[] = [];
-  const listed = await listManifests(cloud.clients, bucket, (error) => errors.push(error));
+  const listed = await listZoneManifests(cloud.clients, bucket, (error) => errors.push(error));
   assert.deepEqual(
     listed.map((manifest) => manifest.zone),
     [zone],
   );
   assert.match(errors.join(), /zones\/zone04\/manifest\.json/);
-  assert.deepEqual(await listManifestsFor(cloud.clients, bucket, zone), listed);
-  await assert.rejects(listManifestsFor(cloud.clients, bucket, 'zone04.example.com'), /zone04\/manifest/);
-  await assert.rejects(listManifests(cloud.clients, bucket), /zone04\/manifest/);
+  assert.deepEqual(await listManifestsToFindZone(cloud.clients, bucket, zone), listed);
+  await assert.rejects(
+    listManifestsToFindZone(cloud.clients, bucket, 'zone04.example.com'),
+    /zone04\/manifest/,
+  );
+  await assert.rejects(listZoneManifests(cloud.clients, bucket), /zone04\/manifest/);
 });
 
 test('an unreadable operation record is named, and the others are listed', async (t) => {
@@ -200,8 +203,11 @@ test('the projector names a discovery value of a newer format, and reads the oth
     value: JSON.stringify({ scheme: 'http', port: 80, ...more }),
     created: 1,
   });
-  const entries = [entry(definitionKey('api'), { format: 2 }), entry(definitionKey('web'), { format: 1 })];
-  const { definitions, problems, unread } = projectRegistrations([], [], entries, new Map());
+  const entries = [
+    entry(routingDefinitionKey('api'), { format: 2 }),
+    entry(routingDefinitionKey('web'), { format: 1 }),
+  ];
+  const { definitions, problems, unread } = buildRoutesFromRegistrations([], [], entries, new Map());
   assert.deepEqual([[...definitions.keys()], [...unread.services]], [['web'], ['api']]);
   assert.match(JSON.stringify(problems), /definitions\/api.*upgrade zonewright/);
 });
@@ -221,7 +227,7 @@ test('fields of a newer release survive when a document is changed', async () =>
   await new MockActivityEnvironment().run(async () => {
     const mutations = manifestMutations(clients, { dns: undefined as never });
     await mutations['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
-    await changeRetention(s3BackupStore(clients.s3, bucket, signal), zone, (record) =>
+    await updateRetentionRecord(s3BackupStore(clients.s3, bucket, signal), zone, (record) =>
       withRetentionRules(record, { last: 9 }),
     );
     await environmentMutations(clients)['environment.note']({ bucket, operation: 'next', updatedAt: at });
@@ -242,7 +248,7 @@ test('fields of a newer release survive when a document is changed', async () =>
   }
   assert.deepEqual(documentAt(cloud, 'environment.json'), { format: 1, later: true, updatedAt: at });
   amend(cloud, 'secrets/token.json', { later: true });
-  const secret = readStored(
+  const secret = parseStoredJsonText(
     storedSecretSchema,
     cloud.objects.get('secrets/token.json')?.text ?? '',
     'the secret',

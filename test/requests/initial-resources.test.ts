@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { plannedResources, renderInitialResources } from '../../clients/zones/initial-resources.ts';
+import { initialResourcesForPlan, renderInitialResources } from '../../clients/zones/initial-resources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
@@ -153,7 +153,7 @@ test('an image of 0.2.0 is refused for a Secret, also in a list, but not for an 
   const all = await rendered([{ name: 'x', path: 'secrets.yaml' }]);
   assert.doesNotMatch(all[0]?.text ?? assert.fail(), /aHVudGVyMg/);
   assert.throws(
-    () => plannedResources(all, old),
+    () => initialResourcesForPlan(all, old),
     ({ message }: Error) =>
       /item 1 \(Secret a\).*0\.3\.0 or later.*through the Temporal history/.test(message) &&
       !message.includes('aHVudGVyMg'),
@@ -164,7 +164,7 @@ test('an image of 0.2.0 is refused for a Secret, also in a list, but not for an 
     `apiVersion: example.com/v1\n${secret}---\napiVersion: v1\n${secret}type: kubernetes.io/service-account-token`,
   );
   const harmless = await rendered([{ name: 'x', path: 'secrets.yaml' }]);
-  assert.deepEqual(plannedResources(harmless, old)[0]?.kinds, { Secret: 2 });
+  assert.deepEqual(initialResourcesForPlan(harmless, old)[0]?.kinds, { Secret: 2 });
 });
 
 test('aliases, nesting and objects beyond their limits are refused, naming the limit', async () => {
@@ -208,7 +208,7 @@ test('a large object goes through the store, which the border may read; an image
     const role = JSON.stringify(steps.find(({ step }) => step === 'access/role-border'));
     return role.match(/resources\/[^"]*/g) ?? [];
   };
-  const planned = plannedResources(all, { imageId: 'ami-1', release: '0.3.0' });
+  const planned = initialResourcesForPlan(all, { imageId: 'ami-1', release: '0.3.0' });
   assert.ok(JSON.stringify(planned).length < 500);
   assert.deepEqual(
     readable(planned),
@@ -216,9 +216,9 @@ test('a large object goes through the store, which the border may read; an image
   );
   const old = { imageId: 'ami-1', release: '0.2.0' };
   assert.throws(
-    () => plannedResources(all, old),
+    () => initialResourcesForPlan(all, old),
     /large\.yaml, line 1 \(ConfigMap large\).*0\.3\.0 or later/,
   );
   // The role of a zone that 0.2.0 created must not change.
-  assert.deepEqual(readable(plannedResources(all.slice(0, 1), old)), []);
+  assert.deepEqual(readable(initialResourcesForPlan(all.slice(0, 1), old)), []);
 });

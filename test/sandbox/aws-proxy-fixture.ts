@@ -13,7 +13,7 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
-import type { AwsEmulation } from '../../sandbox/aws/proxy/call.ts';
+import type { AwsBehaviorMiddleware } from '../../sandbox/aws/proxy/call.ts';
 import type { FaultInput, Faults } from '../../sandbox/aws/proxy/faults.ts';
 import { openAwsProxy, type AwsProxy } from '../../sandbox/aws/proxy/open.ts';
 import { SIMULATED_AWS_PROFILES, type AwsProfile, type Quotas } from '../../sandbox/aws/proxy/profiles.ts';
@@ -173,7 +173,7 @@ export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
   const s3 = await startS3(home);
   const validate = await loadResponseValidator();
   const violations = new Set<string>();
-  const watch: AwsEmulation = {
+  const watch: AwsBehaviorMiddleware = {
     name: 'responses match the AWS service models',
     actions: ['*'],
     apply: async (call, next) => {

@@ -13,12 +13,12 @@ import {
 } from '@aws-sdk/client-ec2';
 import { reservedSandboxIndex } from '../../sandbox/addresses.ts';
 import { stopSandbox } from '../../sandbox/down.ts';
-import { findLeftovers } from '../../sandbox/leftovers.ts';
+import { findLeftoverSandboxResources } from '../../sandbox/leftovers.ts';
 import { machinesFolder } from '../../sandbox/machines/disk.ts';
 import {
   killProcesses,
-  nspawnProcessesBelow,
-  processesWithOverlayIn,
+  findNspawnProcessesInFolder,
+  findProcessesByOverlayFolder,
 } from '../../sandbox/machines/processes.ts';
 import { isAlive, findSandboxProcesses } from '../../sandbox/processes.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
@@ -99,7 +99,7 @@ async function traces(home: string, { addresses: { index } }: SandboxState, inst
     mounts: (await lines('cat', '/proc/self/mounts')).filter((line) => line.includes(home)).length,
     loops: (await lines('losetup', '--all')).filter((line) => line.includes(home)).length,
     commands: commandLines.filter((line) => line.includes(home)).length,
-    machines: processesWithOverlayIn(machinesFolder(home)).length,
+    machines: findProcessesByOverlayFolder(machinesFolder(home)).length,
   };
 }
 
@@ -118,11 +118,13 @@ test('down removes everything of a sandbox that was killed with running machines
   // Kill systemd-nspawn too, so that the processes inside the machines keep running as orphans.
   const processes = findSandboxProcesses(home);
   assert.ok(state.processes.every(({ pid }) => processes.some((each) => each.pid === pid)));
-  killProcesses([...processes.map(({ pid }) => pid), ...nspawnProcessesBelow(folder)]);
-  await until(() => Promise.resolve(!processes.some(isAlive) && nspawnProcessesBelow(folder).length === 0));
+  killProcesses([...processes.map(({ pid }) => pid), ...findNspawnProcessesInFolder(folder)]);
+  await until(() =>
+    Promise.resolve(!processes.some(isAlive) && findNspawnProcessesInFolder(folder).length === 0),
+  );
   rmSync(sandboxStatePath(home));
   const { index } = state.addresses;
-  const left = await findLeftovers({ home, index, instances });
+  const left = await findLeftoverSandboxResources({ home, index, instances });
   for (const kind of ['process', 'network namespace', 'link'])
     assert.ok(
       left.some((line) => line.startsWith(kind)),
@@ -133,7 +135,7 @@ test('down removes everything of a sandbox that was killed with running machines
 
   const nothing = Object.fromEntries(Object.keys(found).map((kind) => [kind, 0]));
   assert.deepEqual(await traces(home, state, instances), nothing);
-  assert.deepEqual(await findLeftovers({ home, index, instances }), []);
+  assert.deepEqual(await findLeftoverSandboxResources({ home, index, instances }), []);
   assert.equal(reservedSandboxIndex(home), undefined);
   assert.deepEqual(readdirSync(home), ['images']);
   const { state: otherStatus, inventory } = await getSandboxStatus({ home: other });

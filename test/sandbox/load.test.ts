@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startLoad, type LoadReport } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator, type LoadTestReport } from '../../sandbox/load/load.ts';
 
 suite('load generator', () => {
   let server: Server;
@@ -26,12 +26,12 @@ suite('load generator', () => {
     server.close();
   });
 
-  async function runLoad(path: string, keepAlive: boolean, timeoutMs = 2_000): Promise<LoadReport> {
+  async function runLoad(path: string, keepAlive: boolean, timeoutMs = 2_000): Promise<LoadTestReport> {
     received = 0;
     connections.clear();
     const { port } = server.address() as AddressInfo;
     const target = { url: `http://127.0.0.1:${port}${path}`, host: 'web.test' };
-    const load = startLoad({ ...target, rate: 200, keepAlive, timeoutMs });
+    const load = startHttpLoadGenerator({ ...target, rate: 200, keepAlive, timeoutMs });
     await sleep(500);
     return load.stop();
   }

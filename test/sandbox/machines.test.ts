@@ -18,8 +18,8 @@ import { machineDiskPaths, machinesFolder } from '../../sandbox/machines/disk.ts
 import { MachineError } from '../../sandbox/machines/errors.ts';
 import {
   pollUntilTrue,
-  nspawnProcessesBelow,
-  processesWithOverlayIn,
+  findNspawnProcessesInFolder,
+  findProcessesByOverlayFolder,
 } from '../../sandbox/machines/processes.ts';
 import { listNetworkNamespaces } from '../../sandbox/network/destroy.ts';
 import { waitForConsoleText, runInMachine, openTestSandbox } from './machines-fixture.ts';
@@ -63,7 +63,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     const { home } = sandbox;
     await sandbox[Symbol.asyncDispose]();
     assert.deepEqual(
-      [nspawnProcessesBelow(machinesFolder(home)), processesWithOverlayIn(machinesFolder(home))],
+      [findNspawnProcessesInFolder(machinesFolder(home)), findProcessesByOverlayFolder(machinesFolder(home))],
       [[], []],
     );
     assert.deepEqual(await listNetworkNamespaces(MACHINES_TEST_ADDRESSES.index), []);
@@ -222,7 +222,7 @@ install(session, archive, unpack(session, archive))`;
     ]);
     await once(peer.stdout, 'data');
     await machines.powerCut('i-b');
-    assert.deepEqual(processesWithOverlayIn(machineDiskPaths(home, 'i-b').folder), []);
+    assert.deepEqual(findProcessesByOverlayFolder(machineDiskPaths(home, 'i-b').folder), []);
     await sleep(500);
     assert.equal(peer.exitCode, null, 'the connection was not closed');
     peer.kill();
@@ -232,7 +232,7 @@ install(session, archive, unpack(session, archive))`;
 
   test('a machine killed from outside is reported', async () => {
     const { machines, home, exits } = sandbox;
-    const [first] = processesWithOverlayIn(machineDiskPaths(home, 'i-b').folder).toSorted(
+    const [first] = findProcessesByOverlayFolder(machineDiskPaths(home, 'i-b').folder).toSorted(
       (one, other) => one - other,
     );
     assert.ok(first);
@@ -314,9 +314,9 @@ install(session, archive, unpack(session, archive))`;
     owner.kill('SIGKILL');
     await once(owner, 'exit');
     const folder = machinesFolder(home);
-    assert.notDeepEqual(processesWithOverlayIn(folder), []);
+    assert.notDeepEqual(findProcessesByOverlayFolder(folder), []);
     await destroySandboxResources(home, OWNER_TEST_ADDRESSES.index);
-    assert.deepEqual([nspawnProcessesBelow(folder), processesWithOverlayIn(folder)], [[], []]);
+    assert.deepEqual([findNspawnProcessesInFolder(folder), findProcessesByOverlayFolder(folder)], [[], []]);
     assert.deepEqual(await listNetworkNamespaces(OWNER_TEST_ADDRESSES.index), []);
     assert.ok(!instancesWithCgroups().includes('i-owned'));
     assert.deepEqual(await readdir(home), []);

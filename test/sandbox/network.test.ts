@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { cidrContains, prefixLength, subnetAddress } from '../../sandbox/network/addresses.ts';
-import { diffIpSteps } from '../../sandbox/network/apply.ts';
+import { computeIpCommandDiff } from '../../sandbox/network/apply.ts';
 import { renderInternetNamespace } from '../../sandbox/network/internet.ts';
 import type { NetworkModel, RouteModel, SecurityRuleModel } from '../../sandbox/network/model.ts';
 import {
-  interfaceLink,
+  linkNameForEni,
   internetLinkAddresses,
-  natLink,
+  linkNameForNatGateway,
   routingTableNumber,
 } from '../../sandbox/network/names.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
@@ -56,7 +56,10 @@ describe('addresses', () => {
   });
 
   test('link names fit the kernel’s 15-character limit', () => {
-    for (const name of [interfaceLink('eni-0123456789abcdef0'), natLink('nat-0123456789abcdef0')]) {
+    for (const name of [
+      linkNameForEni('eni-0123456789abcdef0'),
+      linkNameForNatGateway('nat-0123456789abcdef0'),
+    ]) {
       assert.ok(name.length <= 15, name);
     }
   });
@@ -159,13 +162,17 @@ describe('applying a model', () => {
       add: `+${n}`,
       remove: `-${n}`,
     });
-    assert.deepEqual(diffIpSteps([step(1), step(2), step(3)], [step(1), step(4)]), ['-3', '-2', '+4']);
-    assert.deepEqual(diffIpSteps([step(1)], [step(1)]), []);
+    assert.deepEqual(computeIpCommandDiff([step(1), step(2), step(3)], [step(1), step(4)]), [
+      '-3',
+      '-2',
+      '+4',
+    ]);
+    assert.deepEqual(computeIpCommandDiff([step(1)], [step(1)]), []);
   });
 
   test('replaces a route with a single command', () => {
     const before = { add: 'route replace 0.0.0.0/0 via a', remove: 'route del 0.0.0.0/0' };
     const after = { add: 'route replace blackhole 0.0.0.0/0', remove: 'route del 0.0.0.0/0' };
-    assert.deepEqual(diffIpSteps([before], [after]), [after.add]);
+    assert.deepEqual(computeIpCommandDiff([before], [after]), [after.add]);
   });
 });

@@ -12,7 +12,7 @@ import { sandboxContextFile } from '../../domain/context.ts';
 import { reservedSandboxIndex } from '../../sandbox/addresses.ts';
 import { stopSandbox } from '../../sandbox/down.ts';
 import { SandboxError } from '../../sandbox/errors.ts';
-import { findLeftovers } from '../../sandbox/leftovers.ts';
+import { findLeftoverSandboxResources } from '../../sandbox/leftovers.ts';
 import { assertHostRequirements } from '../../sandbox/preflight.ts';
 import {
   terminateProcesses,
@@ -43,7 +43,7 @@ afterEach(async () => {
 });
 
 async function assertNothingLeft(index: number | undefined): Promise<void> {
-  assert.deepEqual(await findLeftovers({ home, index, instances: [] }), []);
+  assert.deepEqual(await findLeftoverSandboxResources({ home, index, instances: [] }), []);
   assert.equal(readSandboxState(home), undefined);
   assert.ok(!existsSync(sandboxContextFile(home)));
   assert.equal(reservedSandboxIndex(home), undefined);
@@ -232,7 +232,7 @@ describe('down()', { timeout: 60_000 }, () => {
     rmSync(sandboxStatePath(home));
     for (const { pid } of processes) process.kill(pid, 'SIGKILL');
     while (processes.some(isAlive)) await sleep(20);
-    const left = await findLeftovers({ home, index: addresses.index, instances: [] });
+    const left = await findLeftoverSandboxResources({ home, index: addresses.index, instances: [] });
     const kinds = left.map((line) => line.split(/ (?=\S+$)/)[0]);
     assert.deepEqual(kinds, ['process', 'mount', 'loop device', 'network namespace']);
 

@@ -2,9 +2,9 @@
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
-import { cachedLeaseChecks } from '../../activities/cloud/fences.ts';
-import { asMutations, asQueries } from '../../activities/runtime/wrappers.ts';
-import { activitiesForHandlers } from '../../activities/runtime/handler-activities.ts';
+import { createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
+import { guardMutationsWithZoneLock, asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
+import { createActivitiesForResourceKinds } from '../../activities/runtime/handler-activities.ts';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { createServiceHandlers } from '../../activities/zone.ts';
@@ -16,14 +16,14 @@ import type { OperationType } from '../../domain/operations.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import {
   buildChangeRequest,
-  planChangeOrThrow,
+  planServiceChangeOrThrow,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
-import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 import { planActivities } from '../workflows/plan-activities.ts';
@@ -125,7 +125,9 @@ export class ServiceHarness<Z extends TestZone> {
   /** Starts a change of one service, with its plan already approved. */
   change(wish: DesiredService): Promise<WorkflowHandle> {
     const { service } = wish;
-    const { hash } = planChangeOrThrow(buildChangeRequest(this.zoneState, wish, this.recorded[service]));
+    const { hash } = planServiceChangeOrThrow(
+      buildChangeRequest(this.zoneState, wish, this.recorded[service]),
+    );
     return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
   }
 
@@ -133,7 +135,7 @@ export class ServiceHarness<Z extends TestZone> {
   apply(services: ServicesSpec, options: RollOptions, prune = false): Promise<WorkflowHandle> {
     const { zoneState: ground } = this;
     const { hash } = planApply({ ground, services, running: this.recorded, options, prune });
-    const { digest } = servicesText(services);
+    const { digest } = serializeServicesSpec(services);
     this.sent[digest] = services;
     return this.start('ApplyServices', 'services', { services: digest, options, prune, approvedPlan: hash });
   }
@@ -193,10 +195,14 @@ export class ServiceHarness<Z extends TestZone> {
 }
 
 const zoneActivities = (access: ServicesAccess) => {
-  const settings = { consistencyWindowMs: 0, pollMs: 200, permits: cachedLeaseChecks(async () => FENCE) };
+  const settings = {
+    consistencyWindowMs: 0,
+    pollMs: 200,
+    permits: createZoneLockCheckCache(async () => FENCE),
+  };
   return {
-    ...activitiesForHandlers(createServiceHandlers(access, settings), settings),
-    ...asMutations(serviceMutations(access), settings.permits),
-    ...asQueries(serviceQueries(access)),
+    ...createActivitiesForResourceKinds(createServiceHandlers(access, settings), settings),
+    ...guardMutationsWithZoneLock(serviceMutations(access), settings.permits),
+    ...asReadOnlyActivities(serviceQueries(access)),
   };
 };

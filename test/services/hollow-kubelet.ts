@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { undefinedIf404 } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
-import { keepWatching } from '../../activities/service/watch-changes.ts';
+import { restartWatchUntilAborted } from '../../activities/service/watch-changes.ts';
 import type { KubernetesApi } from '../../agents/host/kubernetes.ts';
 
 /** The delay between binding a pod to the node and its containers becoming ready. */
@@ -28,7 +28,7 @@ export async function runHollowKubelet(options: HollowNode): Promise<void> {
   const { node, api, signal } = options;
   const kubelet = new HollowKubelet(options);
   const report = (error: unknown) => signal.aborted || console.error(`${node}: ${String(error)}`);
-  await keepWatching(signal, async () => {
+  await restartWatchUntilAborted(signal, async () => {
     for await (const event of api.watch(`/api/v1/pods?watch=1&fieldSelector=spec.nodeName=${node}`, signal)) {
       const { type, object } = event as { type: string; object: V1Pod };
       if (type === 'ADDED' || type === 'MODIFIED') kubelet.sync(object).catch(report);

@@ -4,14 +4,14 @@ import { after, before, suite, test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';
 import { HollowZone } from './hollow-zone.ts';
 import { ServiceHarness } from './harness.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';
-import { syncPlacementHostNames } from '../../activities/service/host-groups.ts';
+import { syncServiceHostListsToEtcd } from '../../activities/service/host-groups.ts';
 import { until } from '../system/until.ts';
 
 const PORT = 8080;
@@ -40,7 +40,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
     const url = `http://127.0.0.1:${lab.zone.border.httpPort}/`;
     const host = `web.${lab.zoneState.domain}`;
     const asked = { url, host, rate: 50, timeoutMs: 10_000 };
-    const loads = [true, false].map((keepAlive) => startLoad({ ...asked, keepAlive }));
+    const loads = [true, false].map((keepAlive) => startHttpLoadGenerator({ ...asked, keepAlive }));
     const router = async () => (await lab.zone.border.process.loaded()).current?.pid;
     const before = await router();
     const { instances, stopped } = await roll('web:2');
@@ -56,7 +56,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
   test('host groups follow the placement of a service', async (t) => {
     const { access } = lab.zone;
     const cluster = connectKubernetes(access.kubernetes, t.signal);
-    void syncPlacementHostNames(access, t.signal, (error) => t.diagnostic(String(error)));
+    void syncServiceHostListsToEtcd(access, t.signal, (error) => t.diagnostic(String(error)));
     const group = () => withDiscoveryEtcd(access.discovery, (client) => client.get('/groups/web').string());
     const becomes = (hosts: string | null) =>
       until(`the group to be ${hosts}`, 50, async () => (await group()) === hosts);

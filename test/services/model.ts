@@ -6,10 +6,10 @@ import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { Etcd3 } from 'etcd3';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
-import { openEtcd } from '../../activities/cloud/etcd/client.ts';
+import { connectToRespondingEtcdVoters } from '../../activities/cloud/etcd/client.ts';
 import {
   connectKubernetes,
-  getApiServerPath,
+  sendApiServerGetRequest,
   type KubernetesAccess,
 } from '../../activities/cloud/kubernetes/client.ts';
 import { serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
@@ -81,7 +81,7 @@ export class ModelZone implements TestZone {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
     this.#plane = await startControlPlane();
     await waitForApiServer(this.access.kubernetes);
-    this.#etcd = await openEtcd(this.access.discovery);
+    this.#etcd = await connectToRespondingEtcdVoters(this.access.discovery);
     await this.#client().put(`/borders/${BORDER}`).value('{"name":"border-0"}');
     this.#loop = this.#run();
   }
@@ -271,7 +271,7 @@ export async function waitForApiServer(access: KubernetesAccess): Promise<void> 
       const signal = AbortSignal.timeout(5_000);
       await connectKubernetes(access, signal).core.readNamespace({ name: SERVICES_NAMESPACE });
       // The controllers exit if they start before it is healthy.
-      if ((await getApiServerPath(access, '/healthz', signal)).status === 200) return;
+      if ((await sendApiServerGetRequest(access, '/healthz', signal)).status === 200) return;
     } catch {
       // The API server is still starting.
     }

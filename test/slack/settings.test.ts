@@ -10,7 +10,7 @@ import { SLASH_COMMAND } from '../../clients/slack/handlers.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
 import { escapeMrkdwn } from '../../clients/mrkdwn.ts';
-import { truncateEscaped, encodePayload } from '../../clients/slack/text.ts';
+import { truncateEscaped, encodeSlackPayload } from '../../clients/slack/text.ts';
 import { parseSlashCommand } from '../../clients/slack/parse-command.ts';
 import { operations } from '../../domain/operations.ts';
 import { zonewright } from '../cli/cli.ts';
@@ -124,8 +124,8 @@ test("Slack's formatting of entities, links, users and channels is decoded", () 
   ] as const)
     assert.equal(reason(delivered), decoded);
   const value = { text: 'a <b> & "c"' };
-  assert.doesNotMatch(encodePayload(value), /[&<>]/);
-  assert.deepEqual(JSON.parse(encodePayload(value)), value);
+  assert.doesNotMatch(encodeSlackPayload(value), /[&<>]/);
+  assert.deepEqual(JSON.parse(encodeSlackPayload(value)), value);
   assert.equal(truncateEscaped(escapeMrkdwn('abc&'), 6), 'abc…');
 });
 

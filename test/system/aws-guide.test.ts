@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse, parseDocument } from 'yaml';
 import { adminArn } from '../../sandbox/aws/iam/identity.ts';
-import { stopSandboxLocked } from '../../sandbox/down.ts';
+import { stopSandboxWhileHoldingLock } from '../../sandbox/down.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { SANDBOX_SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
@@ -31,12 +31,12 @@ const contextFile = join(folder, 'config/contexts/prod.yaml');
 const servers: ChildProcess[] = [];
 after(async () => {
   await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')));
-  await stopSandboxLocked(SANDBOX_HOME);
+  await stopSandboxWhileHoldingLock(SANDBOX_HOME);
   rmSync(folder, { recursive: true });
 });
 
 mkdirSync(SANDBOX_HOME, { recursive: true });
-await stopSandboxLocked(SANDBOX_HOME);
+await stopSandboxWhileHoldingLock(SANDBOX_HOME);
 const state = await bringSandboxUp({
   home: SANDBOX_HOME,
   servers: SANDBOX_SERVERS,

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { findLeftovers } from '../../sandbox/leftovers.ts';
+import { findLeftoverSandboxResources } from '../../sandbox/leftovers.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
@@ -172,7 +172,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
   test('the suggested "sandbox down" leaves nothing running', async () => {
     const index = readSandboxState(HOME)?.addresses.index;
     assert.equal(await runHint('sandbox down'), 'The sandbox is down\n');
-    assert.deepEqual(await findLeftovers({ home: HOME, index, instances: [] }), []);
+    assert.deepEqual(await findLeftoverSandboxResources({ home: HOME, index, instances: [] }), []);
     assert.ok(!existsSync(join(HOME, 'context.json')));
   });
 });

@@ -2,8 +2,8 @@
 import { realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { ensureCacheFolder, packageFolder } from '../../toolchain/cache.ts';
-import { toolPathVariable } from '../../toolchain/engine.ts';
+import { ensureCacheFolder, cacheFolderOfPackage } from '../../toolchain/cache.ts';
+import { envVariableForToolPath } from '../../toolchain/engine.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
 
@@ -47,7 +47,7 @@ const IMAGE_TOOLS = [
 export async function obtainCheckout(release: Release): Promise<string> {
   const { commit, packages } = RELEASES[release];
   const modules = realpathSync(join(ROOT, 'node_modules'));
-  const folder = packageFolder('zonewright', release, [commit, modules, ...packages]);
+  const folder = cacheFolderOfPackage('zonewright', release, [commit, modules, ...packages]);
   const make = async (partial: string): Promise<void> => {
     await unpack(release, partial);
     symlinkSync(modules, join(partial, 'checkout/node_modules'));
@@ -82,7 +82,7 @@ export async function toolVariables(release: Release): Promise<Record<string, st
     ...(await obtainAllTools(IMAGE_TOOLS, { pinned: true, kubernetes: OLD_KUBERNETES })),
   };
   return {
-    ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [toolPathVariable(tool), path])),
+    ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [envVariableForToolPath(tool), path])),
     ZONEWRIGHT_CACHE: join(cacheRoot(), 'releases', release),
   };
 }

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { findLeftovers } from '../../sandbox/leftovers.ts';
+import { findLeftoverSandboxResources } from '../../sandbox/leftovers.ts';
 import { runHostCommand as runCommand } from '../../sandbox/network/commands.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
@@ -375,7 +375,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
     assert.equal(refused.code, 2);
     assert.match(refused.stderr, /except for front, which cannot be restarted separately/);
     assert.equal((await good('sandbox', 'down')).stdout, 'The sandbox is down\n');
-    assert.deepEqual(await findLeftovers({ home, index: addresses.index, instances: [] }), []);
+    assert.deepEqual(await findLeftoverSandboxResources({ home, index: addresses.index, instances: [] }), []);
     const hostState = await commands('ip netns list; ip -o link; ip route; cat /proc/mounts; losetup -a');
     const ours = hostState
       .split('\n')

@@ -1,6 +1,6 @@
 /** Creates a VPC that is tagged for a zone but is not in its manifest, like one that a lost operation left behind. */
 import { CreateVpcCommand } from '@aws-sdk/client-ec2';
-import { tagList } from '../../activities/cloud/aws/tags.ts';
+import { toAwsTagList } from '../../activities/cloud/aws/tags.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ownerTags } from '../../domain/resources/resource.ts';
 
@@ -16,7 +16,7 @@ export async function createStrayVpc(
     incarnation: 1,
     name: zone,
   };
-  const TagSpecifications = [{ ResourceType: 'vpc' as const, Tags: tagList(ownerTags(owner, 1)) }];
+  const TagSpecifications = [{ ResourceType: 'vpc' as const, Tags: toAwsTagList(ownerTags(owner, 1)) }];
   const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock: '10.250.0.0/24', TagSpecifications }));
   return { kind: 'vpc', id: Vpc?.VpcId ?? '' };
 }

@@ -9,7 +9,7 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import type { UnversionedOperation } from '../../clients/requests/migrate-zone.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
+import { type LoadTestReport, startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import type { MigrateZoneResult } from '../../workflows/zone/migrate-zone.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
@@ -78,12 +78,12 @@ const questionOf = async (cli: typeof oldCli, id: string): Promise<string | unde
 const configMaps = async (): Promise<string> =>
   kubectl(await machine('border-0'), 'get', 'configmap', '-o', 'name');
 
-const versionsServed = ({ answers }: LoadReport): string[] =>
+const versionsServed = ({ answers }: LoadTestReport): string[] =>
   [...new Set(Object.keys(answers).map((answer) => answer.split(' ')[1] ?? ''))].toSorted();
 
 /** Runs `body` while the service is under load, and fails if a request does. */
-async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadReport> {
-  const load = startLoad({
+async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadTestReport> {
+  const load = startHttpLoadGenerator({
     url: `http://${(await machine('border-0')).publicIp}/`,
     host: `web.${ZONE}.${release.state.environmentDomain}`,
     rate: REQUESTS_PER_SECOND,

@@ -11,8 +11,8 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
-import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import { type LoadTestReport, startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
 import { openRelease } from './old-release.ts';
@@ -58,10 +58,10 @@ async function question(): Promise<string | undefined> {
 const versions = async (): Promise<WorkerVersion[]> =>
   (await newCli.json<{ versions: WorkerVersion[] }>('workers', 'versions')).versions;
 
-const watched = async (): Promise<WatchStatus | null> =>
-  (await newCli.json<{ watched: WatchStatus | null }>('zone', 'show', ZONE)).watched;
+const watched = async (): Promise<ZoneWatchStatus | null> =>
+  (await newCli.json<{ watched: ZoneWatchStatus | null }>('zone', 'show', ZONE)).watched;
 
-const versionsServed = ({ answers }: LoadReport): string[] =>
+const versionsServed = ({ answers }: LoadTestReport): string[] =>
   [...new Set(Object.keys(answers).map((answer) => answer.split(' ')[1] ?? ''))].toSorted();
 
 suite('a zone of 0.2.0 under the current control plane', () => {
@@ -71,8 +71,8 @@ suite('a zone of 0.2.0 under the current control plane', () => {
   let backup: string;
 
   /** Runs `body` while the service is under load, and fails if a request does. */
-  async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadReport> {
-    const load = startLoad({
+  async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadTestReport> {
+    const load = startHttpLoadGenerator({
       url: `http://${border.publicIp}/`,
       host: `web.${ZONE}.${release.state.environmentDomain}`,
       rate: REQUESTS_PER_SECOND,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { toolPathVariable } from '../../toolchain/engine.ts';
+import { envVariableForToolPath } from '../../toolchain/engine.ts';
 import {
   obtainToolByName,
   obtainAllTools,
@@ -12,7 +12,7 @@ import {
 } from '../../toolchain/index.ts';
 import type { GoPackage } from '../../toolchain/go-module.ts';
 import { kubernetesTools } from '../../toolchain/kubernetes.ts';
-import type { ReleasePackage } from '../../toolchain/release.ts';
+import type { PrebuiltPackage } from '../../toolchain/release.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { TOOL_SUPPLIERS, type Tool } from '../../toolchain/tool.ts';
 
@@ -23,7 +23,7 @@ const packagesOf = ({ source }: Tool) => (source.kind === 'packages' ? source.pa
 const tools: Tool[] = [...Object.values(TOOLS), ...Object.values(kubernetesTools('1.36.3'))];
 const packages = new Set(tools.flatMap(packagesOf));
 const downloadsOf = (tool: Tool, arch: string) =>
-  (packagesOf(tool)[0] as ReleasePackage).downloads({ os: 'linux', arch });
+  (packagesOf(tool)[0] as PrebuiltPackage).downloads({ os: 'linux', arch });
 
 for (const name of readdirSync(join(folder, 'go'))) {
   test(`the Go module of ${name} is pinned and verified`, () => {
@@ -117,9 +117,9 @@ test("a tool's sources are in order of preference, and a long build is never the
 });
 
 test('every tool has its own environment variable', () => {
-  const variables = Object.keys(TOOLS).map((name) => toolPathVariable(name));
+  const variables = Object.keys(TOOLS).map((name) => envVariableForToolPath(name));
   assert.equal(new Set(variables).size, variables.length);
-  assert.equal(toolPathVariable('kube-apiserver'), 'ZONEWRIGHT_KUBE_APISERVER');
+  assert.equal(envVariableForToolPath('kube-apiserver'), 'ZONEWRIGHT_KUBE_APISERVER');
   for (const [key, tool] of Object.entries(TOOLS)) assert.equal(tool.name, key);
 });
 

@@ -3,7 +3,7 @@ import { appendFileSync, chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { obtainTool } from '../../toolchain/engine.ts';
-import { type Download, releasePackage } from '../../toolchain/release.ts';
+import { type Download, definePrebuiltPackage } from '../../toolchain/release.ts';
 import type { ToolPackage, Tool } from '../../toolchain/tool.ts';
 
 export interface ToyOptions {
@@ -32,7 +32,10 @@ export function toyTool({ downloads = [], journal, delayMs = 0, flavour = 'plain
       chmodSync(join(folder, 'toy'), 0o755);
     },
   };
-  return toyFrom(...(downloads.length > 0 ? [releasePackage('toy', '2.1.0', () => downloads)] : []), build);
+  return toyFrom(
+    ...(downloads.length > 0 ? [definePrebuiltPackage('toy', '2.1.0', () => downloads)] : []),
+    build,
+  );
 }
 
 export const toyFrom = (...packages: ToolPackage[]): Tool => ({

@@ -6,14 +6,14 @@ import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { writeSdkLog, stepLogInterceptor } from '../../workers/log.ts';
+import { writeSdkLog, planStepLoggingInterceptor } from '../../workers/log.ts';
 
 /** Returns the log lines of an activity that throws `error`. */
 async function linesOf(error: Error): Promise<Record<string, unknown>[]> {
   const logger = new DefaultLogger('INFO', writeSdkLog);
   const environment = new MockActivityEnvironment(
     { attempt: 3, activityType: 'vpc.create' },
-    { logger, interceptors: [stepLogInterceptor] },
+    { logger, interceptors: [planStepLoggingInterceptor] },
   );
   const write = mock.method(process.stderr, 'write', () => true);
   const input = { owner: { step: 'network/vpc' }, plan: { password: 'a secret' } };

@@ -13,15 +13,15 @@ import type { DoctorReport } from '../../clients/doctor/doctor.ts';
 import { QueueMetrics } from '../../clients/metrics/exporter.ts';
 import { explainOperation, queryFinalProgress, pollOperation } from '../../clients/operations/explain.ts';
 import { startWorkflow } from '../../clients/requests/start.ts';
-import { canBeQueried, isTaskQueuePolled } from '../../connections/pollers.ts';
-import { deleteOldVersions } from '../../connections/version-changes.ts';
+import { canOperationBeQueried, isTaskQueuePolled } from '../../connections/pollers.ts';
+import { deleteOldWorkerVersions } from '../../connections/version-changes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import {
   pinnedDeploymentOptions,
-  registerVersion,
-  shouldBecomeCurrent,
+  registerTemporalWorkerVersion,
+  shouldPromoteWorkerVersion,
   workflowBundleVersion,
 } from '../../workers/version.ts';
 import { createTestUser, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
@@ -93,7 +93,7 @@ suite('releases side by side', () => {
       workerDeploymentOptions: pinnedDeploymentOptions(version),
     });
     const running = worker.run();
-    await registerVersion(env.client, version);
+    await registerTemporalWorkerVersion(env.client, version);
     const started: Release = {
       version,
       stop: async () => {
@@ -243,7 +243,7 @@ suite('releases side by side', () => {
     await endOf(ended);
     await old.stop();
     await eventually(
-      async () => canBeQueried(env.client, await ended.describe()),
+      async () => canOperationBeQueried(env.client, await ended.describe()),
       (can) => !can,
     );
     assert.match((await cli(t, 'op', 'list', '--zone', 'zone07')).stderr, /new operations cannot start/);
@@ -271,9 +271,9 @@ suite('releases side by side', () => {
 
   test('the oldest drained versions are deleted, but never the current version', async (t) => {
     await next.stop();
-    assert.deepEqual(await deleteOldVersions(env.client), []);
+    assert.deepEqual(await deleteOldWorkerVersions(env.client), []);
     await eventually(
-      () => deleteOldVersions(env.client, 0),
+      () => deleteOldWorkerVersions(env.client, 0),
       (deleted) => deleted.includes(next.version),
     );
     await eventually(
@@ -305,15 +305,15 @@ test('a version becomes current only if it is the newest and has never been curr
   const [first, second] = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z'];
   const current = { version: 'a', state: 'current', createdAt: first, activeSince: first } as const;
   const fresh = { version: 'b', state: 'inactive', createdAt: second } as const;
-  assert.equal(shouldBecomeCurrent('b', [fresh]), true);
-  assert.equal(shouldBecomeCurrent('b', [fresh, current]), true);
-  assert.equal(shouldBecomeCurrent('a', [fresh, current]), false);
+  assert.equal(shouldPromoteWorkerVersion('b', [fresh]), true);
+  assert.equal(shouldPromoteWorkerVersion('b', [fresh, current]), true);
+  assert.equal(shouldPromoteWorkerVersion('a', [fresh, current]), false);
   assert.equal(
-    shouldBecomeCurrent('b', [{ ...fresh, state: 'draining', activeSince: second }, current]),
+    shouldPromoteWorkerVersion('b', [{ ...fresh, state: 'draining', activeSince: second }, current]),
     false,
   );
   assert.equal(
-    shouldBecomeCurrent('b', [
+    shouldPromoteWorkerVersion('b', [
       { ...fresh, createdAt: first },
       { ...current, createdAt: second },
     ]),

@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse as parseYaml, stringify } from 'yaml';
-import { openEtcd } from '../../activities/cloud/etcd/client.ts';
+import { connectToRespondingEtcdVoters } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { definitionKey } from '../../domain/discovery/keys.ts';
+import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import { LOCAL_METRICS_ADDRESSES } from '../../domain/machines/monitoring.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { SERVICES_NAMESPACE, statefulSet } from '../../domain/services/kubernetes/objects.ts';
@@ -48,10 +48,10 @@ test(
       'the API server is ready',
       120_000,
     );
-    const etcd = await openEtcd(plane.access.discovery);
+    const etcd = await connectToRespondingEtcdVoters(plane.access.discovery);
     for (const [service, spec] of Object.entries(specs)) {
       const shape = servicePodSettingsOf(spec);
-      await etcd.put(definitionKey(service)).value(JSON.stringify(serviceDefinitionOf(spec, shape)));
+      await etcd.put(routingDefinitionKey(service)).value(JSON.stringify(serviceDefinitionOf(spec, shape)));
       const set = statefulSet({ service, generation: 1, version: serviceVersionOf(shape), first: 7, shape });
       const body = { ...set, spec: { ...set.spec, replicas: 2 } };
       await api.apps.createNamespacedStatefulSet({

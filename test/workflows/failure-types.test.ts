@@ -11,7 +11,7 @@ import {
 import { reasonOf } from '../../domain/failures/failure.ts';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { failureType, timeoutToGaveUpFailure } from '../../workflows/runtime/failure-types.ts';
+import { failureType, convertScheduleToCloseTimeout } from '../../workflows/runtime/failure-types.ts';
 
 const activity = (cause: Error, state: RetryState = RetryState.TIMEOUT) =>
   new ActivityFailure('Activity task failed', 'vpc.create', '1', state, 'worker', cause);
@@ -58,7 +58,7 @@ for (const [what, error, type] of CASES) {
 
 test('a wait fails with GaveUp when its deadline passes, between attempts or during one', () => {
   const ended = RetryState.NON_RETRYABLE_FAILURE;
-  const after = (error: Error) => failureType(timeoutToGaveUpFailure(4_000, 'instances', error));
+  const after = (error: Error) => failureType(convertScheduleToCloseTimeout(4_000, 'instances', error));
   assert.equal(after(activity(application('CloudUnavailable'))), 'GaveUp');
   assert.equal(after(activity(timeout(), ended)), 'GaveUp');
   assert.equal(after(activity(application('CloudRefused'), ended)), 'CloudRefused');

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { fenceReader, createLeaseCheck } from '../../activities/cloud/fences.ts';
+import { createFencingTokenReader, createZoneLockCheck } from '../../activities/cloud/fences.ts';
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
@@ -17,9 +17,13 @@ import {
   LOCK_MANAGER_WORKFLOW_TYPE,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
-import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
+import { firstRunIdOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
+import {
+  pinnedDeploymentOptions,
+  registerTemporalWorkerVersion,
+  workflowBundleVersion,
+} from '../../workers/version.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
@@ -100,18 +104,18 @@ export class LockHarness {
       }),
     ]);
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));
-    await registerVersion(env.client, workflowBundleVersion(workflowBundle));
+    await registerTemporalWorkerVersion(env.client, workflowBundleVersion(workflowBundle));
   }
 
   /** The toy mutation. It blocks until the test releases it, and then checks its lease. */
   #act() {
-    const readFence = fenceReader(this.#cloud.clients.s3, this.#bucket);
+    const readFence = createFencingTokenReader(this.#cloud.clients.s3, this.#bucket);
     return asActivity('act', async ({ lease }: { readonly lease: Fence }): Promise<number> => {
       const { info, cancelled } = Context.current();
       const workflowId = info.workflowExecution?.workflowId ?? '';
       this.#acting.open(workflowId);
       await Promise.race([this.#let.opened(workflowId), cancelled]);
-      await createLeaseCheck(readFence, lease)('what the toy does');
+      await createZoneLockCheck(readFence, lease)('what the toy does');
       return lease.number;
     });
   }
@@ -143,7 +147,7 @@ export class LockHarness {
 
   /** Waits until the operation is queued for the lock. */
   async waitUntilQueued(zone: string, handle: WorkflowHandle): Promise<void> {
-    const operation = operationIdOf(handle.workflowId, firstRunOf(await handle.describe()));
+    const operation = operationIdOf(handle.workflowId, firstRunIdOf(await handle.describe()));
     const keeper = this.client.workflow.getHandle(lockManagerWorkflowId(zone));
     while (!(await keeper.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
@@ -165,7 +169,7 @@ export class LockHarness {
 
   /** Waits until the zone is unlocked. */
   async waitUntilUnlocked(zone: string): Promise<void> {
-    const readFence = fenceReader(this.#cloud.clients.s3, this.#bucket);
+    const readFence = createFencingTokenReader(this.#cloud.clients.s3, this.#bucket);
     while ((await readFence(zone, new AbortController().signal))?.operation !== '') await sleep(50);
   }
 

@@ -10,7 +10,7 @@ import {
   type LockReleaseRequest,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
-import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
+import { firstRunIdOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { LockHarness, QUIET_MS } from './lock-harness.ts';
 
 suite('the zone lock manager', () => {
@@ -111,7 +111,7 @@ suite('the zone lock manager', () => {
     const holder = await stage.begin('forged', 'holder');
     const thief = await stage.begin('elsewhere', 'thief');
     await Promise.all([stage.waitUntilHolding(holder), stage.waitUntilHolding(thief)]);
-    const firstRunId = firstRunOf(await thief.describe());
+    const firstRunId = firstRunIdOf(await thief.describe());
     const { workflowId } = thief;
     const operation = operationIdOf(workflowId, firstRunId);
     const keeper = stage.client.workflow.getHandle(lockManagerWorkflowId('forged'));
@@ -130,7 +130,7 @@ suite('the zone lock manager', () => {
     assert.deepEqual(await stage.holders('forged'), [holder.workflowId]);
     // A forged release does not unlock the zone either.
     await keeper.signal(LOCK_MANAGER_MESSAGES.release, {
-      operation: operationIdOf(holder.workflowId, firstRunOf(await holder.describe())),
+      operation: operationIdOf(holder.workflowId, firstRunIdOf(await holder.describe())),
       last: true,
     } satisfies LockReleaseRequest);
     for (const one of [holder, thief]) stage.release(one);

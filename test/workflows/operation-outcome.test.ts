@@ -1,7 +1,10 @@
 /** The outcome of an operation that passes several commit points reports which work was kept. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { getOperationLiveness, markAbandonedAsLost } from '../../activities/lock/operation-liveness.ts';
+import {
+  getOperationLiveness,
+  markOperationsLostIfWorkAbandoned,
+} from '../../activities/lock/operation-liveness.ts';
 import {
   control,
   waitForExplanation,
@@ -96,7 +99,7 @@ describe('committed work', { concurrency: 3 }, () => {
     // The operation counts as ended, so its lock is released at once.
     const holder = { operation: 'series', workflowId: run.workflowId, firstRunId, type: 'ToySeries' };
     const lives = await getOperationLiveness(frame.env.client, [holder]);
-    const certain = await markAbandonedAsLost(frame.env.client, [holder], lives, 1);
+    const certain = await markOperationsLostIfWorkAbandoned(frame.env.client, [holder], lives, 1);
     assert.deepEqual([...certain], [['series', 'ended']]);
   });
 

@@ -1,9 +1,9 @@
 /** The activities that compute and store plans, with an in-memory zone store. */
 import { planMutations } from '../../activities/operation/plan-mutations.ts';
-import type { WritePageInput } from '../../activities/store/store-mutations.ts';
+import type { WriteTextPageInput } from '../../activities/store/store-mutations.ts';
 import type { PlanStore } from '../../activities/cloud/store/plans.ts';
 import { planQueries } from '../../activities/operation/plan-queries.ts';
-import { pageKey } from '../../domain/store/operation-text.ts';
+import { storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
 import type { PlannerDependencies } from '../../domain/planners.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
@@ -28,6 +28,7 @@ export function planActivities(
     read: async (key) => kept.get(key),
     write: async (key, text) => !kept.has(key) && kept.set(key, text).size > 0,
   };
-  const write = async ({ text, ...name }: WritePageInput) => void kept.set(pageKey(name), text);
+  const write = async ({ text, ...name }: WriteTextPageInput) =>
+    void kept.set(storeKeyOfTextPage(name), text);
   return { ...planMutations(store, { userData, sources }), ...planQueries(store), 'page.write': write };
 }

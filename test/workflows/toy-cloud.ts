@@ -1,7 +1,7 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
-import type { WritePageInput } from '../../activities/store/store-mutations.ts';
-import { pageKey, type TextPageId } from '../../domain/store/operation-text.ts';
+import type { WriteTextPageInput } from '../../activities/store/store-mutations.ts';
+import { storeKeyOfTextPage, type TextPageId } from '../../domain/store/operation-text.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 
 /** A failure to inject into a call. */
@@ -164,7 +164,8 @@ export class ToyCloud {
 
   #effect(activity: string, input: unknown): unknown {
     if (activity === 'sweep') return this.#sweep(input as SweepInput);
-    if (activity === 'page.write') return void this.#pages.set(keyOf(input), (input as WritePageInput).text);
+    if (activity === 'page.write')
+      return void this.#pages.set(keyOf(input), (input as WriteTextPageInput).text);
     if (activity === 'page.read') return this.#pages.get(keyOf(input));
     if (activity === 'record.write') return void this.records.push(input as (typeof this.records)[number]);
     const [kind, verb] = activity.split('.') as [Kind, string];
@@ -198,7 +199,7 @@ export class ToyCloud {
   }
 }
 
-const keyOf = (input: unknown): string => pageKey(input as TextPageId);
+const keyOf = (input: unknown): string => storeKeyOfTextPage(input as TextPageId);
 
 function nameOf(activity: string, input: unknown): string {
   const owner = (input as Partial<HandlerInput> | undefined)?.owner;

@@ -2,7 +2,7 @@
 import { scheduleActivity } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
-import { approve } from '../../workflows/runtime/approval.ts';
+import { obtainPlanApproval } from '../../workflows/runtime/approval.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../../workflows/runtime/retries.ts';
 import { toyDefinitionOf } from './toys-row.ts';
@@ -15,7 +15,7 @@ const row = { ...toyDefinitionOf(input), conflicts: 'services' as const };
 /** Like `ToyHolder`, but waits for approval first. */
 export const ToyAsker = (raw: unknown): Promise<number> =>
   runOperation({ ...row, approval: true }, raw, async (operation) => {
-    await approve(operation, 'a plan', 'act');
+    await obtainPlanApproval(operation, 'a plan', 'act');
     return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
       ...SHORT_ACTIVITY_OPTIONS,
       summary: 'acting',

@@ -2,11 +2,11 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { operations } from '../../domain/operations.ts';
 import { output, type PlannedStep } from '../../domain/plan.ts';
-import { approve } from '../../workflows/runtime/approval.ts';
+import { obtainPlanApproval } from '../../workflows/runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../../workflows/runtime/operation.ts';
 import { makePlan } from '../../workflows/runtime/plan.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
-import { continueAsNewIfLong } from '../../workflows/runtime/continue-as-new.ts';
+import { continueAsNewIfHistoryIsLong } from '../../workflows/runtime/continue-as-new.ts';
 import { applyPlan } from '../../workflows/runtime/steps.ts';
 import { toyDefinition, toyDefinitionOf, type ToyInput } from './toys-row.ts';
 
@@ -137,7 +137,7 @@ export function ToyTwins(raw: unknown): Promise<void> {
 export function ToyPlanned(raw: unknown): Promise<string> {
   return runOperation(toyDefinitionOf(operations.CreateZone.input), raw, async (operation, input) => {
     const plan = await makePlan(operation, 'CreateZone', input);
-    await approve(operation, plan.hash, 'make a planned toy');
+    await obtainPlanApproval(operation, plan.hash, 'make a planned toy');
     const begun = plan.steps.filter(({ kind }) => kind === 'vpc');
     const refs = await applyPlan(operation, begun);
     await operation.ask({ id: 'on', text: 'Go on?', choices: ['yes'], default: 'yes' });
@@ -249,7 +249,7 @@ export function ToySeries(raw: unknown): Promise<void> {
         asToy(operation).read['toy.look']({}, `settling ${name}`),
       );
       const rest = names.slice(at + 1);
-      if (rest.length > 0) await continueAsNewIfLong(operation, rest);
+      if (rest.length > 0) await continueAsNewIfHistoryIsLong(operation, rest);
     }
   });
 }

@@ -3,21 +3,29 @@ import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import type { ClusterWatchInput } from '../../activities/zone/health-queries.ts';
-import type { MachineWatchInput } from '../../activities/machine/machine-queries.ts';
+import type { ClusterHealthPollInput } from '../../activities/zone/health-queries.ts';
+import type { MachineStatusPollInput } from '../../activities/machine/machine-queries.ts';
 import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { healthChangeKey, layerHealth, type ClusterHealth } from '../../domain/zone/state/health.ts';
+import {
+  zoneHealthFingerprint,
+  componentHealthFromProblems,
+  type ClusterHealth,
+} from '../../domain/zone/state/health.ts';
 import {
   ZONE_WATCH_WORKFLOW_TYPE,
   zoneWatchWorkflowId,
-  type WatchStatus,
+  type ZoneWatchStatus,
 } from '../../domain/zone/operations/watch.ts';
 import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../system/until.ts';
-import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
+import {
+  pinnedDeploymentOptions,
+  registerTemporalWorkerVersion,
+  workflowBundleVersion,
+} from '../../workers/version.ts';
 import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
 
@@ -43,7 +51,7 @@ suite('the zone watch', () => {
   let working: Promise<void>;
   const over = Promise.withResolvers<void>();
   const zones = new Map<string, Reported>();
-  const machines = async ({ zone, known, limitMs }: MachineWatchInput): Promise<MachineStates> => {
+  const machines = async ({ zone, known, limitMs }: MachineStatusPollInput): Promise<MachineStates> => {
     for (const initialDeaths = zones.get(zone)?.deaths; ;) {
       const { active, approved = true, off, deaths } = zones.get(zone)!;
       const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
@@ -54,13 +62,13 @@ suite('the zone watch', () => {
   };
   const cluster =
     (reported: Reported) =>
-    async ({ known }: ClusterWatchInput) => {
+    async ({ known }: ClusterHealthPollInput) => {
       for (;;) {
         const health = {
-          layers: [layerHealth('kubelets', Object.keys(reported.silent))],
+          layers: [componentHealthFromProblems('kubelets', Object.keys(reported.silent))],
           silent: reported.silent,
         };
-        if (healthChangeKey(health) !== known) return health;
+        if (zoneHealthFingerprint(health) !== known) return health;
         await Context.current().sleep(20);
       }
     };
@@ -76,7 +84,7 @@ suite('the zone watch', () => {
       workerDeploymentOptions: pinnedDeploymentOptions(version),
     });
     working = worker.runUntil(over.promise);
-    await registerVersion(env.client, version);
+    await registerTemporalWorkerVersion(env.client, version);
   });
   after(async () => {
     over.resolve();
@@ -104,7 +112,7 @@ suite('the zone watch', () => {
       reported.active = false;
       return ended;
     });
-    const says = (holds: (watched: WatchStatus) => boolean) =>
+    const says = (holds: (watched: ZoneWatchStatus) => boolean) =>
       until(
         String(holds),
         100,

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { seal } from '../../activities/cloud/store/sealing.ts';
+import { encryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
@@ -59,7 +59,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     await sharedSandbox();
     // A zone with a Secret needs the account's KMS key, which a new sandbox lacks. Sealing any text creates it.
     await withAws(loadContext('sandbox'), ({ kms }) =>
-      seal(kms, 'unused', 'test', AbortSignal.timeout(60_000)),
+      encryptWithKmsDataKey(kms, 'unused', 'test', AbortSignal.timeout(60_000)),
     );
     const greeter = (name: string, namespace: string) => ({
       name,

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
 import { renderChart } from '../../clients/zones/charts.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
-import type { ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { InitialResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
@@ -17,14 +17,14 @@ const env = [{ name: 'AWS_ENDPOINT_URL', value: `http://${AWS_SERVICE_ADDRESS}` 
 const image = (name: string) => ({ repository: `zonewright.dev/${name}`, tag: 'unpacked' });
 
 /** Returns the example's add-ons, with locally built images and the sandbox's AWS endpoint. */
-export async function sandboxAddOns(domain: string, folder: string): Promise<ResourceSource[]> {
+export async function sandboxAddOns(domain: string, folder: string): Promise<InitialResourceSource[]> {
   const charts = dirname(await obtainToolByName('add-ons'));
   const text = readFileSync(join(root, 'examples/add-ons.yaml'), 'utf8')
     .replace(/zone03\.\S+/, domain)
     .replaceAll('chart: ', `chart: ${charts}/`)
     .replace('path: ', `path: ${root}/examples/`);
   const [policies, metrics, cloud, ebs, dashboard] = parse(text).resources;
-  const changed = (source: ResourceSource, values: object) => ({
+  const changed = (source: InitialResourceSource, values: object) => ({
     ...source,
     values: { ...source.values, ...values },
   });
@@ -48,7 +48,7 @@ export async function sandboxAddOns(domain: string, folder: string): Promise<Res
 }
 
 /** Removes the resizer sidecar, whose image is not built and which the chart cannot disable. */
-async function withoutResizer(source: ResourceSource, path: string): Promise<ResourceSource> {
+async function withoutResizer(source: InitialResourceSource, path: string): Promise<InitialResourceSource> {
   const helm = { program: () => obtainToolByName('helm'), kubernetesVersion: TOOLS.kubelet.version };
   const { objects } = await renderChart(source, root, helm);
   const items = objects.map(({ object }) => object) as V1Deployment[];

@@ -1,5 +1,5 @@
 /** Sends continuous requests to the Kubernetes API, for tests that stop a director. */
-import type { LoadFailure } from '../../sandbox/load/load.ts';
+import type { LoadTestFailure } from '../../sandbox/load/load.ts';
 import type { Requests } from '../request-loss.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
 
@@ -12,7 +12,7 @@ export function startApiRequests(border: Machine): () => Promise<ApiRequests> {
   const began = Date.now();
   let isStopped = false;
   const send = async (): Promise<ApiRequests> => {
-    const failures: LoadFailure[] = [];
+    const failures: LoadTestFailure[] = [];
     let sent = 0;
     let slowestMs = 0;
     while (!isStopped) {

@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { inside, kubectl, type Machine } from '../system/machines.ts';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { good, json } from '../system/cli.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
 
@@ -113,7 +113,7 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
   const numbered = [5, 6, 7, 8];
   /** Numbers of the pods that answer during one second of requests, none of which may fail. */
   const answering = async (): Promise<number[]> => {
-    const load = startLoad({ url: url(), rate: 100, keepAlive: false });
+    const load = startHttpLoadGenerator({ url: url(), rate: 100, keepAlive: false });
     await sleep(1_000);
     const { errors, answers } = await load.stop();
     assert.deepEqual(errors, {});
@@ -175,7 +175,7 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
 
   test('a pod is deregistered and registered again without a failed request', async (t) => {
     const pod = `${SERVICE}-6`;
-    const load = startLoad({ url: url(), rate: 100, keepAlive: true });
+    const load = startHttpLoadGenerator({ url: url(), rate: 100, keepAlive: true });
     t.after(() => load.stop());
     const script = (change: string, isDone: string) => `
       etcd() { ${etcdctl().join(' ')} "$@"; }
@@ -243,7 +243,7 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
   });
 
   test('registrations survive killed agents and etcd, and new pods are still registered', async () => {
-    const load = startLoad({ url: url(), rate: 50, keepAlive: false });
+    const load = startHttpLoadGenerator({ url: url(), rate: 50, keepAlive: false });
     const kill = (machine: string, unit: string) =>
       inside(machines.get(machine)!, 'systemctl', 'kill', '-s', 'KILL', `${unit}.service`);
     const registeredUid = async (): Promise<string | undefined> => {

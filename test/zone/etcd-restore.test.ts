@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import { startLoad } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { good, json, root, until } from '../system/cli.ts';
 import { isReady, kubectl, machinesOf, nodes } from '../system/machines.ts';
 import { sampleCases } from '../sampling.ts';
@@ -37,7 +37,7 @@ suite('an etcd restore', () => {
       const [border, director] = [zone.get('border-0'), zone.get('director-0')];
       assert.ok(border && director);
       await good('service', 'apply', SERVICES, '--zone', ZONE, '--yes', '--soak', '2s');
-      const load = startLoad({
+      const load = startHttpLoadGenerator({
         url: `http://${border.publicIp}/`,
         host: `web.${DOMAIN}`,
         rate: 50,

@@ -7,13 +7,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { loadContext } from '../../connections/contexts.ts';
-import type { LayerHealth } from '../../domain/zone/state/health.ts';
+import type { ClusterComponentHealth } from '../../domain/zone/state/health.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
-import { startLoad, type LoadGenerator, type LoadReport } from '../../sandbox/load/load.ts';
-import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import { startHttpLoadGenerator, type LoadGenerator, type LoadTestReport } from '../../sandbox/load/load.ts';
+import { mergeLoadTestReports } from '../../sandbox/load/merge-reports.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, root, run, until } from '../system/cli.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
@@ -34,7 +34,9 @@ export const lookup = (): LookupFunction => {
 /** Returns the layers that `zone health` does not report as healthy, each with its first problem. */
 export async function healthProblems(zone: string): Promise<string[]> {
   const { code, stdout, stderr } = await run('zone', 'health', zone, '--json');
-  const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as { layers?: LayerHealth[] };
+  const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as {
+    layers?: ClusterComponentHealth[];
+  };
   const unhealthy = layers.filter(({ state }) => state !== 'healthy');
   assert.equal(code, unhealthy.length === 0 ? 0 : 1);
   return unhealthy.map(({ layer, problems }) => `${layer}: ${problems[0]}`);
@@ -111,11 +113,11 @@ export class OwnZone {
   load(keepAlives: readonly boolean[] = [true, false]): LoadGenerator {
     const url = `http://border.${this.domain}/web`;
     const loads = keepAlives.map((keepAlive) =>
-      startLoad({ url, rate: 10, keepAlive, lookup: lookup(), timeoutMs: 10_000 }),
+      startHttpLoadGenerator({ url, rate: 10, keepAlive, lookup: lookup(), timeoutMs: 10_000 }),
     );
     // Both loads run over the same time, so their durations must not be added.
-    const sum = (reports: readonly LoadReport[]) => ({
-      ...mergeLoadReports(reports)!,
+    const sum = (reports: readonly LoadTestReport[]) => ({
+      ...mergeLoadTestReports(reports)!,
       seconds: reports[0]!.seconds,
     });
     return {
@@ -133,7 +135,7 @@ export class OwnZone {
   }
 
   /** Waits until the status of the zone's watch satisfies `holds`. @returns the seconds that this took */
-  async waitForWatch(what: string, holds: (watched: WatchStatus) => boolean): Promise<number> {
+  async waitForWatch(what: string, holds: (watched: ZoneWatchStatus) => boolean): Promise<number> {
     const [since, client] = [Date.now(), await connectTemporal(loadContext('sandbox'))];
     const check = async () => {
       const watched = await readZoneWatchStatus(client, this.name);

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { parse } from 'yaml';
-import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { loadCaKeyPair } from '../../activities/pki/authority-store.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
@@ -36,7 +36,7 @@ const { publicKey, privateKey } = generateKeyPairSync('rsa', {
 
 suite('user access', { timeout: 600_000 }, () => {
   let machines: ReadonlyMap<string, Machine>;
-  let clients: Clients;
+  let clients: WorkerAwsClients;
   const machine = (name: string): Machine => {
     const found = machines.get(name);
     assert.ok(found, name);

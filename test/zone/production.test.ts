@@ -16,7 +16,7 @@ import type { ZoneHealth } from '../../clients/overview/health.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
 import { awsProxy, good, inventory, json, run, until } from '../system/cli.ts';
@@ -35,7 +35,7 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
   let atStart: readonly string[] = [];
   const named = (name: string): Machine => machines.get(name) ?? assert.fail(`no ${name}`);
   const show = () =>
-    json<{ health: ZoneHealth; problems: readonly string[]; watched: WatchStatus | null }>(
+    json<{ health: ZoneHealth; problems: readonly string[]; watched: ZoneWatchStatus | null }>(
       'zone',
       'show',
       ZONE,

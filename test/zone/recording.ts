@@ -1,8 +1,8 @@
 /** Records a service's request results and its number of registered instances over time. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { LoadGenerator, LoadReport } from '../../sandbox/load/load.ts';
-import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
+import type { LoadGenerator, LoadTestReport } from '../../sandbox/load/load.ts';
+import { mergeLoadTestReports } from '../../sandbox/load/merge-reports.ts';
 import { discoveryAccess } from '../operations/harness/discovery-keys.ts';
 import { nsenterCommand, inside, type Machine } from '../system/machines.ts';
 import type { Outage } from '../request-loss.ts';
@@ -25,7 +25,7 @@ export interface Sample {
 }
 
 export interface Recorded {
-  readonly report: LoadReport;
+  readonly report: LoadTestReport;
   readonly samples: readonly Sample[];
   /** Times at which faults were injected, in milliseconds since the recording started. */
   readonly marks: readonly number[];
@@ -83,14 +83,14 @@ export class Recording {
     this.#sample();
     this.#watch.stdin?.end();
     // The two loads ran concurrently, so their durations must not be added.
-    const report = { ...mergeLoadReports(reports)!, seconds: this.#now() / 1_000 };
+    const report = { ...mergeLoadTestReports(reports)!, seconds: this.#now() / 1_000 };
     return { report, samples: this.#samples, marks: this.#marks, outage: this.#outage };
   }
 
   #now = (): number => Math.round(performance.now() - this.#began);
 
   #sample(): void {
-    const { succeeded, failed } = mergeLoadReports(this.#loads.map((load) => load.report()))!;
+    const { succeeded, failed } = mergeLoadTestReports(this.#loads.map((load) => load.report()))!;
     this.#samples.push({ atMs: this.#now(), announced: this.#announced.size, succeeded, failed });
   }
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { startLoad, type LoadGenerator } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/cli.ts';
@@ -73,7 +73,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     await good('service', 'apply', services, '--zone', OLD, '--yes', '--soak', '1s');
     await good('zone', 'promote', OLD, '--yes');
     border = (await machinesOf(OLD)).get('border-0') ?? assert.fail('no border');
-    load = startLoad({ url: SERVICE_URL, rate: 10, keepAlive: false, lookup: lookup() });
+    load = startHttpLoadGenerator({ url: SERVICE_URL, rate: 10, keepAlive: false, lookup: lookup() });
   });
   after(async () => {
     await load?.stop();

@@ -7,7 +7,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { OperationProgress } from '../../domain/explain.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
-import { startLoad, type LoadGenerator } from '../../sandbox/load/load.ts';
+import { startHttpLoadGenerator, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/cli.ts';
 import { DOMAIN, ZONE } from './shared-zone.ts';
@@ -86,7 +86,7 @@ export async function killAndRestart(name: string): Promise<void> {
 /** Starts two loads: one over keep-alive connections, one over new connections. */
 export const startLoads = (border: Machine, rate = RATE): readonly LoadGenerator[] =>
   [true, false].map((keepAlive) =>
-    startLoad({ url: `http://${border.publicIp}/`, host: `web.${DOMAIN}`, rate, keepAlive }),
+    startHttpLoadGenerator({ url: `http://${border.publicIp}/`, host: `web.${DOMAIN}`, rate, keepAlive }),
   );
 
 /** Leaves the zone as it was found. */

@@ -17,7 +17,7 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { requireActiveZone, runProof } from './proof.ts';
+import { requireActiveZone, verifyBackupByRestoring } from './proof.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -43,7 +43,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const { verdict, checks } = await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
-        () => runProof(operation, { bucket, zone, backup }, limitMs / 3),
+        () => verifyBackupByRestoring(operation, { bucket, zone, backup }, limitMs / 3),
         'restoring the backup into a scratch etcd',
       ),
     );

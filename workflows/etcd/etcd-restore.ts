@@ -15,22 +15,26 @@ import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
-import { machineStepPrefix } from '../../domain/zone/layout/machine-names.ts';
+import { machineStepIdPrefix } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { stopInstanceStepId, revisionBump, type RestorePlan } from '../../domain/zone/operations/restore.ts';
-import { approve } from '../runtime/approval.ts';
+import {
+  stopInstanceStepId,
+  etcdRevisionBumpForRestore,
+  type RestorePlan,
+} from '../../domain/zone/operations/restore.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { runUndos } from '../runtime/undo.ts';
 import { createManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFiles, undoEntryFor } from '../manifest/resources.ts';
+import { deleteMachineFilesFromStore, undoEntryForManifestResource } from '../manifest/resources.ts';
 import { takeBackup, exemptBackupFromRollback } from './etcd-backup-restore.ts';
-import { runProof } from './proof.ts';
+import { verifyBackupByRestoring } from './proof.ts';
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
 
@@ -50,11 +54,15 @@ const TEMPORARY_KINDS: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
   runOperation(operations.EtcdRestore, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'EtcdRestore', input);
-    await approve(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
+    await obtainPlanApproval(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
     const { zone, domain, zoneCreatedAt } = plan;
     const safety = await takeSafetyBackup(operation, { zone, domain, zoneCreatedAt }, input);
     const left = safety === undefined ? undefined : await writeMarker(operation, input.zone);
-    const bumpRevision = revisionBump(plan.snapshot, [...plan.seen, left?.revision ?? '0'], Date.now());
+    const bumpRevision = etcdRevisionBumpForRestore(
+      plan.snapshot,
+      [...plan.seen, left?.revision ?? '0'],
+      Date.now(),
+    );
     const manifest = createManifestEditor(operation, input, plan.steps);
     await manifest.hold();
     const refs = await applyPlan(operation, await stepsToRun(operation, plan, bumpRevision), {
@@ -129,7 +137,7 @@ async function deleteOldDirector(
   { old }: RestorePlan,
   manifest: ReturnType<typeof createManifestEditor>,
 ): Promise<void> {
-  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepPrefix(old.machine)] };
+  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepIdPrefix(old.machine)] };
   const parts = await operation.read['manifest.parts'](
     wanted,
     `reading the recorded resources of machine ${old.machine}`,
@@ -140,13 +148,13 @@ async function deleteOldDirector(
     await operation.askOnFailure(`removing ${old.machine}`, async () => {
       const stuck = await runUndos(
         // The instance goes first, because its other resources cannot be deleted while it uses them.
-        left.map((part) => undoEntryFor(part, part.kind === 'instance' ? 2 : 1, zone)),
+        left.map((part) => undoEntryForManifestResource(part, part.kind === 'instance' ? 2 : 1, zone)),
         operation,
       );
       if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
     });
     await manifest.forget(parts.map(({ step }) => step));
-    await deleteMachineFiles(operation, zone, parts);
+    await deleteMachineFilesFromStore(operation, zone, parts);
   });
 }
 
@@ -165,7 +173,7 @@ async function takeSafetyBackup(
     await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
-        () => runProof(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
+        () => verifyBackupByRestoring(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
         'proving the safety backup',
       ),
     );
@@ -181,7 +189,7 @@ async function takeSafetyBackup(
     default: 'abort',
   });
   if (choice !== 'restore')
-    throw declinedFailure('The restore was declined because etcd could not be backed up first');
+    throw createDeclinedFailure('The restore was declined because etcd could not be backed up first');
   return undefined;
 }
 

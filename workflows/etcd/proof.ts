@@ -35,7 +35,7 @@ export async function requireActiveZone(
  * @returns the proof; "partly proven" means that nothing differs but some checks could not be made
  * @throws {ApplicationFailure} `GateFailed`, listing the differences
  */
-export async function runProof(
+export async function verifyBackupByRestoring(
   operation: Operation,
   { bucket, zone, backup }: ZoneBackup,
   limitMs: number,

@@ -7,7 +7,7 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
-import { runProof } from './proof.ts';
+import { verifyBackupByRestoring } from './proof.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
@@ -21,7 +21,7 @@ export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
     }
     return operation.asStep(
       'proof',
-      () => runProof(operation, { bucket, zone, backup }, limitMs),
+      () => verifyBackupByRestoring(operation, { bucket, zone, backup }, limitMs),
       `restoring ${backup} into a scratch etcd`,
     );
   });

@@ -1,13 +1,13 @@
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { discoveryMemberStep } from '../../domain/zone/steps/machine-steps.ts';
+import { discoveryMemberStepId } from '../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
 import { readRecordedServices } from '../manifest/services.ts';
-import { reconcileInEtcd } from '../manifest/catch-up.ts';
+import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 
-export interface DiscoveryRestore {
+export interface ServiceDiscoveryRestorer {
   /** Grants all agents except routers access to discovery, and writes the service definitions. */
   readonly seed: () => Promise<void>;
   /** Grants routers access once every running instance is registered. Returns when they have loaded the routes. */
@@ -22,10 +22,10 @@ export interface DiscoveryRestore {
 export async function prepareDiscoveryRestore(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
-): Promise<DiscoveryRestore> {
+): Promise<ServiceDiscoveryRestorer> {
   const name = { bucket, key: manifestKey(zone) };
   const { machines } = await operation.read['manifest.about'](name, 'reading the manifest');
-  const steps = machines.map(discoveryMemberStep);
+  const steps = machines.map(discoveryMemberStepId);
   const parts = await readManifestEntries(
     operation,
     { zone, bucket },
@@ -38,7 +38,7 @@ export async function prepareDiscoveryRestore(
   return {
     seed: async () => {
       await grantAccess(operation, zone, 'agents', members.map(withoutRouterAccess));
-      await reconcileInEtcd(operation, zone, 'add', {
+      await applyMissedChangesToEtcd(operation, zone, 'add', {
         step: 'discovery/definitions',
         kind: 'service-definition',
         summary: 'writing the service definitions',
@@ -69,7 +69,7 @@ async function resumeRouting(
 }
 
 const grantAccess = (operation: Operation, zone: string, group: string, plans: readonly Member[]) =>
-  reconcileInEtcd(operation, zone, 'add', {
+  applyMissedChangesToEtcd(operation, zone, 'add', {
     step: `discovery/${group}`,
     kind: 'discovery-member',
     summary: `granting ${group} access to the new discovery etcd`,

@@ -3,11 +3,11 @@ import { patched } from '@temporalio/workflow';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { nodeAdmission } from '../../domain/resources/node-admission.ts';
-import { nodeAdmissionStep } from '../../domain/zone/steps/machine-steps.ts';
+import { nodeAdmissionStepId } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { reconcileInEtcd } from '../manifest/catch-up.ts';
+import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
 
 interface Restored {
@@ -75,7 +75,7 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<voi
     { instanceIds: [...own, ...others] },
     'checking which EC2 instances are stopped or terminated',
   );
-  await reconcileInEtcd(operation, zone, 'forget', {
+  await applyMissedChangesToEtcd(operation, zone, 'forget', {
     step: 'nodes/gone',
     kind: 'node',
     summary: 'deleting the nodes that were removed since the backup',
@@ -127,9 +127,9 @@ async function register(
  * etcd already has need this too: they might have just registered, been joining during the backup, or been relabelled.
  */
 async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
-  const steps = workers.map(({ machine }) => nodeAdmissionStep(machine));
+  const steps = workers.map(({ machine }) => nodeAdmissionStepId(machine));
   const parts = await readManifestEntries(operation, place, steps, 'reading the labels of the nodes');
-  await reconcileInEtcd(operation, place.zone, 'add', {
+  await applyMissedChangesToEtcd(operation, place.zone, 'add', {
     step: 'nodes/joined',
     kind: 'node-admission',
     summary: 'making all nodes schedulable, with their current labels',

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { chunksOf } from '../../domain/pagination.ts';
 import { isAdoptZoneRequest } from '../../domain/lock/epoch.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { inQueueOrder, lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
+import { sortLockRequestsByArrival, lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
 import type {
   LockReply,
   LockBlocker,
@@ -42,7 +42,7 @@ export class LockQueue {
   }
 
   get requests(): LockRequest[] {
-    return inQueueOrder([...this.#requests.values()]);
+    return sortLockRequestsByArrival([...this.#requests.values()]);
   }
 
   /** True while the reply to a lock request is being signalled to an operation. */

@@ -35,7 +35,7 @@ import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '..
 import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { LockQueue, lockQueueSchema } from './queue.ts';
-import { scheduleWithoutLease } from '../runtime/activities.ts';
+import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 
 const keeperInput = z.object({
   zone: z.string().min(1),
@@ -132,7 +132,7 @@ class LockManager {
     this.#due = false;
     const settle = this.#settleInput();
     try {
-      const settled = await scheduleWithoutLease['keeper.settle'](settle, {
+      const settled = await scheduleActivityWithoutLockLease['keeper.settle'](settle, {
         ...SHORT_ACTIVITY_OPTIONS,
         taskQueue: TASK_QUEUES.keeper,
         summary: `assigning the lock (${settle.requests.length} queued, ${settle.ending.length} releasing)`,
@@ -181,7 +181,7 @@ class LockManager {
       summary: 'checking that the lock holders are still running',
     };
     try {
-      await scheduleWithoutLease['keeper.watch'](
+      await scheduleActivityWithoutLockLease['keeper.watch'](
         { zone: this.#input.zone },
         { ...pollingOptions(MONTH_MS), ...what },
       );

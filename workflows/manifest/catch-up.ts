@@ -16,7 +16,7 @@ interface Step<K extends EtcdOnlyKind> extends Omit<ResourceBatch<K>, 'owner'> {
 }
 
 /** Adds resources to, or removes them from, an etcd that has missed changes. All of them count as one operation step. */
-export async function reconcileInEtcd<K extends EtcdOnlyKind>(
+export async function applyMissedChangesToEtcd<K extends EtcdOnlyKind>(
   operation: Operation,
   zone: string,
   verb: 'add' | 'forget',

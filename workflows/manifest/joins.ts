@@ -4,13 +4,13 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import type { WorkerBatch } from '../../domain/zone/operations/waves.ts';
+import type { WorkerNodeBatch } from '../../domain/zone/operations/waves.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { createManifestEditor } from './manifest.ts';
 
 /** History length, in events, at which an operation continues as new before it joins the next batch of workers. */
-export const MAX_EVENTS_BEFORE_JOIN_BATCH = 300;
+export const MAX_HISTORY_EVENTS_BEFORE_JOIN = 300;
 
 /**
  * Joins several workers concurrently. None becomes schedulable until a test pod has answered on all of them.
@@ -18,14 +18,14 @@ export const MAX_EVENTS_BEFORE_JOIN_BATCH = 300;
  * @param hash hash of the plan that this batch of workers belongs to
  * @param refs existing resources of the zone that the steps refer to
  */
-export async function joinWorkerBatch(
+export async function joinWorkerNodeBatch(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
-  { machines, steps, hash }: WorkerBatch & { readonly hash: string },
+  { machines, steps, hash }: WorkerNodeBatch & { readonly hash: string },
   refs: StepOutputs,
 ): Promise<void> {
   await waitForApiServer(operation, place.zone);
-  await joinWithHealthCheck(operation, place, { steps, refs }, (created) =>
+  await joinMachinesWithHealthCheck(operation, place, { steps, refs }, (created) =>
     operation.runConcurrently(
       ...machines.map((machine) => () => checkWorkerNodeHealth(operation, { machine, hash }, created)),
     ),
@@ -34,10 +34,10 @@ export async function joinWorkerBatch(
 }
 
 /** Joins machines in three phases: creates their resources, runs the health check, then makes the nodes schedulable. */
-export async function joinWithHealthCheck<T>(
+export async function joinMachinesWithHealthCheck<T>(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
-  { steps, refs }: Pick<WorkerBatch, 'steps'> & { readonly refs: StepOutputs },
+  { steps, refs }: Pick<WorkerNodeBatch, 'steps'> & { readonly refs: StepOutputs },
   healthCheck: (created: StepOutputs, ledger: StepRecorder) => Promise<T>,
 ): Promise<T> {
   const ledger = createManifestEditor(operation, place, steps);

@@ -13,7 +13,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
 import { waitUntilResourceReady } from '../runtime/readiness.ts';
 import {
-  refsFromEarlierRuns,
+  stepOutputsFromEarlierRuns,
   type StartedStep,
   type StepRecorder,
   type FinishedStep,
@@ -60,7 +60,7 @@ export function createManifestWriter(
   return {
     ...ledger,
     open: async () => {
-      if (refsFromEarlierRuns(operation).size === 0)
+      if (stepOutputsFromEarlierRuns(operation).size === 0)
         await operation.mutate['manifest.open']({ ...change(), spec, facts }, 'creating the manifest');
       operation.afterFailure(recordFailure);
     },
@@ -127,7 +127,7 @@ function openLedger(
   const name = { ...object, operation: operation.id };
   const change = () => ({ ...name, at: new Date().toISOString() });
   const needs = new Map(steps.map((step) => [step.step, dependenciesOf(step)]));
-  const noted = new Set(refsFromEarlierRuns(operation).keys());
+  const noted = new Set(stepOutputsFromEarlierRuns(operation).keys());
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
   /** The queued manifest write, shared by all steps that start now. Separate writes would make them wait for later steps. */

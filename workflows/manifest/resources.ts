@@ -8,7 +8,7 @@ import type { UndoEntry } from '../runtime/undo.ts';
  * Builds the undo entry that deletes a resource listed in the manifest. If the create call never returned, the entry
  * is marked `unanswered`, because the resource might still appear.
  */
-export function undoEntryFor(
+export function undoEntryForManifestResource(
   { kind, owner, plan, ref }: ManifestEntry,
   layer: number,
   zone: string,
@@ -36,7 +36,7 @@ export async function readManifestEntries(
 }
 
 /** Deletes the certificate signing requests and reports that a machine uploaded to its folder in the zone store. */
-export async function deleteMachineFiles(
+export async function deleteMachineFilesFromStore(
   operation: Operation,
   zone: string,
   parts: readonly ManifestEntry[],

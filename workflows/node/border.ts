@@ -16,12 +16,12 @@ import {
   withBalancerTarget,
 } from '../../domain/zone/steps/border-steps.ts';
 import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
-import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
+import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { StepRecorder } from '../runtime/steps.ts';
-import { reconcileInEtcd } from '../manifest/catch-up.ts';
+import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 import { updateResource } from '../manifest/manifest.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
 
@@ -95,7 +95,7 @@ async function redirectTraffic(
     PUBLIC_DNS_STEP,
     balancerStep('border'),
     instanceStep(machine),
-    ...(machineSelector(machine).steps ?? []),
+    ...(selectorForMachineResources(machine).steps ?? []),
   ];
   const parts = await readManifestEntries(operation, border, steps, "reading the zone's DNS records");
   const balancer = parts.find(({ kind }) => kind === 'load-balancer');
@@ -156,7 +156,7 @@ export const deregisterReplacedBorders = (
   zone: string,
   entry: ManifestEntry,
 ): Promise<void> =>
-  reconcileInEtcd(operation, zone, 'forget', {
+  applyMissedChangesToEtcd(operation, zone, 'forget', {
     step: `${entry.step}/former`,
     kind: 'discovery-member',
     summary: 'deregistering replaced borders',
@@ -173,7 +173,7 @@ export async function registerBorder(
   const plan = discoveryMember.plan.parse(entry.plan);
   const { machine, instanceId } = plan;
   await deregisterReplacedBorders(operation, zone, entry);
-  await reconcileInEtcd(operation, zone, 'add', {
+  await applyMissedChangesToEtcd(operation, zone, 'add', {
     step,
     kind: 'discovery-member',
     summary: `registering ${machine} in service discovery`,

@@ -1,11 +1,11 @@
 import type { Kind } from '../../domain/resources/index.ts';
-import { nodeStep } from '../../domain/zone/steps/machine-steps.ts';
+import { kubernetesNodeStepId } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runUndos } from '../runtime/undo.ts';
-import { undoEntryFor } from '../manifest/resources.ts';
+import { undoEntryForManifestResource } from '../manifest/resources.ts';
 
 const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, 'elastic-ip': 0 };
 
@@ -20,7 +20,7 @@ export async function deleteMachineResources(
 ): Promise<void> {
   const { zone } = plan;
   const entries = [...parts, ...nodeEntry(plan, parts)].map((part) =>
-    undoEntryFor(part, LAYERS[part.kind] ?? 1, zone),
+    undoEntryForManifestResource(part, LAYERS[part.kind] ?? 1, zone),
   );
   const stuck = await runUndos(entries, operation);
   if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
@@ -32,7 +32,7 @@ function nodeEntry(
   parts: readonly ManifestEntry[],
 ): ManifestEntry[] {
   const [first] = parts;
-  const step = nodeStep(machine);
+  const step = kubernetesNodeStepId(machine);
   if (node === undefined || first === undefined || parts.some((part) => part.step === step)) return [];
   return [
     {

@@ -3,11 +3,11 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
-import { scheduleRead } from '../runtime/activities.ts';
-import { timeoutToGaveUpFailure } from '../runtime/failure-types.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { waitOrAskToTerminate } from './terminate-fallback.ts';
+import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 
 const membersOf = ({ steps }: JoinPlan) =>
   steps.flatMap((step) => (step.kind === 'etcd-member' ? [step.plan as PlanOf<'etcd-member'>] : []));
@@ -66,10 +66,14 @@ export async function checkQuorumAfterRemoval(
     const summary = `checking that etcd "${member.cluster}" keeps its quorum without ${machine}`;
     const timeout = force ? { scheduleToCloseTimeout: FORCED_TIMEOUT_MS } : {};
     const check = () =>
-      scheduleRead['etcd.releases'](member, { ...SHORT_ACTIVITY_OPTIONS, ...timeout, summary }, zone);
+      scheduleReadOnlyActivity['etcd.releases'](
+        member,
+        { ...SHORT_ACTIVITY_OPTIONS, ...timeout, summary },
+        zone,
+      );
     if (!force) await operation.askOnFailure(summary, check, 'GateFailed');
     else if (
-      !(await waitOrAskToTerminate(operation, machine, () => check().catch(throwGaveUp), 'GateFailed'))
+      !(await waitOrAskToTerminateMachine(operation, machine, () => check().catch(throwGaveUp), 'GateFailed'))
     )
       return false;
   }
@@ -77,7 +81,7 @@ export async function checkQuorumAfterRemoval(
 }
 
 const throwGaveUp = (error: unknown): never => {
-  throw timeoutToGaveUpFailure(
+  throw convertScheduleToCloseTimeout(
     FORCED_TIMEOUT_MS,
     'etcd to respond (its quorum cannot be checked otherwise)',
     error,
@@ -92,7 +96,8 @@ export async function checkQuorumDuringOutage(
   for (const member of members) {
     await operation.waitIfPaused();
     const summary = `checking that etcd "${member.cluster}" tolerates a temporary outage of ${machine}`;
-    const check = () => scheduleRead['etcd.spares'](member, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
+    const check = () =>
+      scheduleReadOnlyActivity['etcd.spares'](member, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
     await operation.askOnFailure(summary, check, 'GateFailed');
   }
 }

@@ -1,9 +1,13 @@
 import type { DrainInput, DrainResult } from '../../activities/node/drain-mutations.ts';
-import { blockedPodsKey, blockedPodsText, type BlockedPod } from '../../domain/zone/kubernetes/drain.ts';
+import {
+  blockedPodsFingerprint,
+  blockedPodsText,
+  type BlockedPod,
+} from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 import { isMachineRunning } from './machine.ts';
 import { askWhetherToTerminate } from './terminate-fallback.ts';
 
@@ -55,7 +59,7 @@ export async function drainNode(
       continue;
     }
     const choice = await askAboutBlockedPods(operation, machine, left.blocked, { round, order });
-    if (choice === 'abort') throw declinedFailure(`${machine} was not drained in time`);
+    if (choice === 'abort') throw createDeclinedFailure(`${machine} was not drained in time`);
     if (choice === 'terminate') return 'left';
     if (choice === 'skip-budgets') order = { ...order, skipBudgets: true };
     until = Date.now() + deadlineMs;
@@ -96,7 +100,7 @@ async function drainUntil(
   const { machine, zone } = plan;
   let { known } = before;
   for (;;) {
-    const drain = { ...order, known: { ready: known.ready, blocked: blockedPodsKey(known.blocked) } };
+    const drain = { ...order, known: { ready: known.ready, blocked: blockedPodsFingerprint(known.blocked) } };
     const left = until - Date.now();
     if (left <= 0) return 'late';
     const waiting = {

@@ -5,8 +5,8 @@
  * 2. Commit point: record them in the manifest, which service placement reads.
  */
 import { operations } from '../../domain/operations.ts';
-import { labelsText, labelStep, type LabelPlan } from '../../domain/zone/operations/label.ts';
-import { approve } from '../runtime/approval.ts';
+import { labelsText, nodeLabelChangeStep, type LabelPlan } from '../../domain/zone/operations/label.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
@@ -23,7 +23,7 @@ export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
   runOperation(operations.LabelNode, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'LabelNode', input);
     const { zone, machine, labels } = plan;
-    await approve(
+    await obtainPlanApproval(
       operation,
       plan.hash,
       `label ${machine} of ${plan.domain}: ${labelsText(labels)}`.slice(0, 300),
@@ -43,7 +43,7 @@ export async function relabelNode(
   const { zone, machine, node, instanceId, labels } = plan;
   const wanted = { node, instanceId, keys: Object.keys(labels) };
   const before = await operation.read['node.labels'](wanted, `reading the labels of ${machine}`, zone);
-  await applyPlan(operation, [labelStep(plan, before)]);
+  await applyPlan(operation, [nodeLabelChangeStep(plan, before)]);
   await operation.passCommitPoint(`${machine} is relabelled`, async () => {
     manifest.note(plan.admission);
     await manifest.written();

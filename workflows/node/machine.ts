@@ -2,7 +2,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import { drainSteps, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { waitOrAskToTerminate } from './terminate-fallback.ts';
+import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 
 type Machine = Pick<RemovePlan, 'instanceId' | 'machine'>;
 
@@ -36,7 +36,7 @@ export async function releasePodsOfStoppedMachine(operation: Operation, plan: Re
     progressMs: 2 * MINUTE,
     then: 'you are asked to wait, terminate the machine anyway, or abort',
   };
-  const hasStopped = await waitOrAskToTerminate(operation, machine, () =>
+  const hasStopped = await waitOrAskToTerminateMachine(operation, machine, () =>
     operation.waitOrThrow['instance.state'](
       { instanceId, until: 'stopped' },
       { ...timeouts, what: `machine ${machine} to stop` },
@@ -45,7 +45,7 @@ export async function releasePodsOfStoppedMachine(operation: Operation, plan: Re
   if (!hasStopped) return false;
   await applyPlan(operation, drainSteps(plan).off);
   const what = `Kubernetes to delete the pods of ${machine}`;
-  return waitOrAskToTerminate(operation, machine, () =>
+  return waitOrAskToTerminateMachine(operation, machine, () =>
     operation.waitOrThrow['node.empty']({ node, instanceId }, { ...timeouts, what, zone }),
   );
 }

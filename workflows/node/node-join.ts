@@ -11,13 +11,13 @@ import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { addBorderToTraffic, checkRouterHealth } from './border.ts';
 import { checkDirectorHealth, checkEtcdAcceptsMember } from './director.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { joinWithHealthCheck, checkWorkerNodeHealth, waitForApiServer } from '../manifest/joins.ts';
+import { joinMachinesWithHealthCheck, checkWorkerNodeHealth, waitForApiServer } from '../manifest/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;
@@ -31,7 +31,7 @@ export interface NodeJoinResult {
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'NodeJoin', input);
-    await approve(operation, plan.hash, `join ${plan.machine.name} to ${plan.domain}`);
+    await obtainPlanApproval(operation, plan.hash, `join ${plan.machine.name} to ${plan.domain}`);
     return joinMachine(operation, input, plan);
   });
 
@@ -45,23 +45,28 @@ export async function joinMachine(
   await waitForApiServer(operation, place.zone);
   await checkEtcdAcceptsMember(operation, plan);
   const { name: machine, role, privateIp } = plan.machine;
-  return joinWithHealthCheck(operation, place, { steps: plan.steps, refs }, async (created, manifest) => {
-    const instanceId = requireOutput(created, instanceStep(machine));
-    const answered = await checkWorkerNodeHealth(operation, plan, created);
-    if (role === 'director') await checkDirectorHealth(operation, plan);
-    if (role === 'border') {
-      const border = { ...place, domain: plan.domain, machine };
-      await checkRouterHealth(operation, border, instanceId);
-      await operation.passCommitPoint(`${machine} receives traffic`, () =>
-        addBorderToTraffic(operation, manifest, border),
-      );
-    }
-    return {
-      zone: place.zone,
-      machine,
-      instanceId,
-      privateIp,
-      ...(answered === undefined ? {} : { answered }),
-    };
-  });
+  return joinMachinesWithHealthCheck(
+    operation,
+    place,
+    { steps: plan.steps, refs },
+    async (created, manifest) => {
+      const instanceId = requireOutput(created, instanceStep(machine));
+      const answered = await checkWorkerNodeHealth(operation, plan, created);
+      if (role === 'director') await checkDirectorHealth(operation, plan);
+      if (role === 'border') {
+        const border = { ...place, domain: plan.domain, machine };
+        await checkRouterHealth(operation, border, instanceId);
+        await operation.passCommitPoint(`${machine} receives traffic`, () =>
+          addBorderToTraffic(operation, manifest, border),
+        );
+      }
+      return {
+        zone: place.zone,
+        machine,
+        instanceId,
+        privateIp,
+        ...(answered === undefined ? {} : { answered }),
+      };
+    },
+  );
 }

@@ -7,7 +7,7 @@
  * 4. Commit point: take the machine out of DNS and etcd, terminate it, delete its resources and update the manifest.
  */
 import { operations } from '../../domain/operations.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { checkQuorumAfterRemoval } from './director.ts';
@@ -23,6 +23,6 @@ export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
     const plan = await makePlan(operation, 'NodeRemove', input);
     const found = await describeMachine(operation, input, plan);
     await checkQuorumAfterRemoval(operation, plan);
-    await approve(operation, plan.hash, describeMachineRemoval(plan, found.seen));
+    await obtainPlanApproval(operation, plan.hash, describeMachineRemoval(plan, found.seen));
     return removeMachine(operation, input, plan, found);
   });

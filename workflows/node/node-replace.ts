@@ -11,9 +11,9 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import { isConfirmedDown, findDownMachines } from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import {
   describeInheritedResources,
@@ -25,7 +25,7 @@ import {
   describeMachine,
   describeMachineRemoval,
   removeMachine,
-  type FoundMachine,
+  type StateOfMachineToRemove,
   type NodeRemoveResult,
 } from './remove-machine.ts';
 
@@ -44,7 +44,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       before.alive && input.orSilent === true && (await isStillUnresponsive(operation, input));
     if (!isUnresponsive) refuseIfRunning(input, before);
     if (plan.inSlot || isUnresponsive) await checkQuorumIfDirector(operation, remove, before);
-    await approve(operation, hash, replacementText(plan, before));
+    await obtainPlanApproval(operation, hash, replacementText(plan, before));
     if (isUnresponsive) {
       await stopMachine(operation, remove);
       before = { ...before, alive: false };
@@ -63,7 +63,10 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     return { zone: input.zone, joined, removed };
   });
 
-function replacementText({ join, remove, inSlot, goesFirst }: ReplacePlan, { seen }: FoundMachine): string {
+function replacementText(
+  { join, remove, inSlot, goesFirst }: ReplacePlan,
+  { seen }: StateOfMachineToRemove,
+): string {
   if (inSlot)
     return `replace the machine of ${remove.machine}, which keeps ${describeInheritedResources(remove)}`;
   const both = [`join ${join.machine.name}`, describeMachineRemoval(remove, seen)];
@@ -100,6 +103,9 @@ async function stopMachine(
 }
 
 /** Throws `Declined` if the machine is running, but the request was to replace it only while it is down. */
-function refuseIfRunning({ onlyOff, machine }: InputOf<'NodeReplace'>, { alive }: FoundMachine): void {
-  if (onlyOff && alive) throw declinedFailure(`${machine} is running again, so it is not replaced`);
+function refuseIfRunning(
+  { onlyOff, machine }: InputOf<'NodeReplace'>,
+  { alive }: StateOfMachineToRemove,
+): void {
+  if (onlyOff && alive) throw createDeclinedFailure(`${machine} is running again, so it is not replaced`);
 }

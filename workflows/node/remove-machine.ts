@@ -6,22 +6,26 @@ import type { InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
-import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
+import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
-import { drainSteps, REMOVAL_COMMIT_REASON, type RemovePlan } from '../../domain/zone/operations/remove.ts';
-import { scheduleRead } from '../runtime/activities.ts';
-import { timeoutToGaveUpFailure } from '../runtime/failure-types.ts';
+import {
+  drainSteps,
+  IRREVERSIBLE_REMOVAL_REASON,
+  type RemovePlan,
+} from '../../domain/zone/operations/remove.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { createManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFiles } from '../manifest/resources.ts';
+import { deleteMachineFilesFromStore } from '../manifest/resources.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { removeEtcdMembers, checkQuorumAfterRemoval } from './director.ts';
 import { drainNode } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
-import { waitOrAskToTerminate } from './terminate-fallback.ts';
+import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 
 export interface NodeRemoveResult {
@@ -42,7 +46,7 @@ const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];
 export type RemoveMachineInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
 
 /** The current state of a machine that is to be removed. */
-export interface FoundMachine {
+export interface StateOfMachineToRemove {
   readonly parts: readonly ManifestEntry[];
   readonly alive: boolean;
   readonly seen: NodeDescription | undefined;
@@ -52,8 +56,8 @@ export async function describeMachine(
   operation: Operation,
   { bucket, zone }: RemoveMachineInput,
   plan: RemovePlan,
-): Promise<FoundMachine> {
-  const wanted = { bucket, key: manifestKey(zone), ...machineSelector(plan.machine) };
+): Promise<StateOfMachineToRemove> {
+  const wanted = { bucket, key: manifestKey(zone), ...selectorForMachineResources(plan.machine) };
   const parts = await operation.read['manifest.parts'](
     wanted,
     `reading the recorded resources of machine ${plan.machine}`,
@@ -67,7 +71,7 @@ export async function removeMachine(
   operation: Operation,
   input: RemoveMachineInput,
   plan: RemovePlan,
-  { parts, alive, seen }: FoundMachine,
+  { parts, alive, seen }: StateOfMachineToRemove,
 ): Promise<NodeRemoveResult> {
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
@@ -76,7 +80,7 @@ export async function removeMachine(
       ? undefined
       : await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
   const isMember = await checkQuorumAfterRemoval(operation, plan);
-  const short = await operation.passCommitPoint(REMOVAL_COMMIT_REASON, async () => {
+  const short = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
     if (plan.role === 'border')
       await removeBorderFromTraffic(operation, manifest, { ...input, ...plan }, alive);
     if (isMember) await removeEtcdMembers(operation, plan);
@@ -91,7 +95,7 @@ export async function removeMachine(
         { bucket: input.bucket, zone: input.zone, at: new Date().toISOString() },
         `recording where the services of ${plan.machine} now run`,
       );
-    await deleteMachineFiles(operation, input.zone, parts);
+    await deleteMachineFilesFromStore(operation, input.zone, parts);
     return missingCapacity && recoveryProblem(operation, plan, missingCapacity);
   });
   const { zone, machine, instanceId } = plan;
@@ -112,15 +116,15 @@ async function describeNode(operation: Operation, plan: RemovePlan): Promise<Nod
   await operation.waitIfPaused();
   const summary = `listing the pods on ${machine}`;
   let seen: NodeDescription | undefined;
-  await waitOrAskToTerminate(operation, machine, async () => {
+  await waitOrAskToTerminateMachine(operation, machine, async () => {
     try {
-      seen = await scheduleRead['node.look'](
+      seen = await scheduleReadOnlyActivity['node.look'](
         { node, instanceId },
         { ...SHORT_ACTIVITY_OPTIONS, summary },
         zone,
       );
     } catch (error) {
-      throw timeoutToGaveUpFailure(
+      throw convertScheduleToCloseTimeout(
         5 * MINUTE,
         `the Temporal worker of ${zone} to list the pods on ${machine}`,
         error,
@@ -181,7 +185,7 @@ async function confirmPodLoss(
     default: 'abort',
   });
   if (choice !== 'delete')
-    throw declinedFailure(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
+    throw createDeclinedFailure(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
 }
 
 /** Number of instances that receive traffic, keyed by service name. */
@@ -231,7 +235,7 @@ async function waitForRecovery(
   place: Place,
   counts: ServiceInstanceCounts,
 ): Promise<boolean> {
-  return waitOrAskToTerminate(operation, place.machine, () =>
+  return waitOrAskToTerminateMachine(operation, place.machine, () =>
     waitForCapacity(operation, place, counts, 10 * MINUTE),
   );
 }

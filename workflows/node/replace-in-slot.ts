@@ -6,7 +6,7 @@ import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { createManifestEditor, type ManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFiles } from '../manifest/resources.ts';
+import { deleteMachineFilesFromStore } from '../manifest/resources.ts';
 import {
   deferBorderRegistration,
   deregisterReplacedBorders,
@@ -16,7 +16,7 @@ import {
 } from './border.ts';
 import { checkDirectorHealth, checkQuorumDuringOutage } from './director.ts';
 import { joinMachine } from './node-join.ts';
-import { removeMachine, type FoundMachine, type RemoveMachineInput } from './remove-machine.ts';
+import { removeMachine, type StateOfMachineToRemove, type RemoveMachineInput } from './remove-machine.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 
 /** Describes for the user what a replacement machine inherits from the old one: addresses, or address and data. */
@@ -27,7 +27,7 @@ export const describeInheritedResources = ({ role }: RemovePlan): string =>
 export async function checkQuorumIfDirector(
   operation: Operation,
   remove: RemovePlan,
-  { alive }: FoundMachine,
+  { alive }: StateOfMachineToRemove,
 ): Promise<void> {
   if (alive && remove.role === 'director') await checkQuorumDuringOutage(operation, remove);
 }
@@ -46,7 +46,7 @@ export async function replaceMachineInPlace(
   operation: Operation,
   input: RemoveMachineInput & { readonly directorsDown?: boolean },
   { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
-  found: FoundMachine,
+  found: StateOfMachineToRemove,
 ) {
   const { zone, domain, machine, instanceId, role } = remove;
   const toDelete = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
@@ -67,7 +67,7 @@ export async function replaceMachineInPlace(
       remove,
       toDelete.filter((part) => !isInDiscovery(part)),
     );
-    await deleteMachineFiles(operation, zone, toDelete);
+    await deleteMachineFilesFromStore(operation, zone, toDelete);
   });
   const create = (steps: typeof join.steps, refs: StepOutputs) =>
     applyPlan(operation, steps, { ledger: manifest, refs });

@@ -1,9 +1,9 @@
 import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
-import { requireLock } from '../runtime/early-approval.ts';
+import { requireZoneLock } from '../runtime/early-approval.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 
 /** Asks the user whether to `wait` longer, `terminate` the machine anyway, or `abort`. */
 export function askWhetherToTerminate(
@@ -11,7 +11,7 @@ export function askWhetherToTerminate(
   machine: string,
   because: string,
 ): Promise<string> {
-  requireLock(operation);
+  requireZoneLock(operation);
   return operation.ask({
     id: operation.status.nextQuestionId(),
     text: `${truncateMiddle(because, 400)}. Wait again, terminate ${machine} anyway, or abort?`,
@@ -27,7 +27,7 @@ export function askWhetherToTerminate(
  * @param rethrown failure types that are thrown without asking, because no answer would help
  * @returns false if the user chose to terminate the machine anyway
  */
-export async function waitOrAskToTerminate(
+export async function waitOrAskToTerminateMachine(
   operation: Operation,
   machine: string,
   wait: () => Promise<unknown>,
@@ -42,7 +42,7 @@ export async function waitOrAskToTerminate(
       // The first line is the reason; the remaining lines are diagnostic output.
       const [because = ''] = reasonOf(error).split('\n');
       const choice = await askWhetherToTerminate(operation, machine, because);
-      if (choice === 'abort') throw declinedFailure(`${machine} was not removed: ${because}`);
+      if (choice === 'abort') throw createDeclinedFailure(`${machine} was not removed: ${because}`);
       if (choice === 'terminate') return false;
     }
   }

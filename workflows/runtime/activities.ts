@@ -9,7 +9,7 @@ import type { MutationActivities, QueryActivities } from '../../activities/index
 import type { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import type { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import type { accessMutations } from '../../activities/pki/access-mutations.ts';
-import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
+import type { InputWithZoneLockLease } from '../../activities/runtime/wrappers.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { withTaskQueue } from './queues.ts';
@@ -86,29 +86,30 @@ export function scheduleActivityByName(
 }
 
 /** Schedules an activity by name, with the operation's lease added to its input. */
-export function scheduleWithLease(
+export function scheduleActivityWithLockLease(
   name: string,
   input: unknown,
-  { lease }: LeasedInput,
+  { lease }: InputWithZoneLockLease,
   options: ActivityOptions,
   zone?: string,
 ): Promise<unknown> {
   return scheduleActivityByName(name, withLease(input, lease), options, zone);
 }
 
-export const isMutatingWait = (name: string): boolean => (MUTATING_WAITS as readonly string[]).includes(name);
+export const isMutatingWaitActivity = (name: string): boolean =>
+  (MUTATING_WAITS as readonly string[]).includes(name);
 
 /** Schedules a read-only activity. */
-export const scheduleRead: ReadActivityProxy<[options: ActivityOptions, zone?: string]> =
+export const scheduleReadOnlyActivity: ReadActivityProxy<[options: ActivityOptions, zone?: string]> =
   activityProxy(scheduleActivityByName);
 
 /** Schedules a mutation under an operation's lease. */
 export const scheduleMutation: MutationActivityProxy<
-  [operation: LeasedInput, options: ActivityOptions, zone?: string]
-> = activityProxy(scheduleWithLease);
+  [operation: InputWithZoneLockLease, options: ActivityOptions, zone?: string]
+> = activityProxy(scheduleActivityWithLockLease);
 
 /** Schedules an activity that needs no lease, on the task queue that `options` names. */
-export const scheduleWithoutLease: Calls<
+export const scheduleActivityWithoutLockLease: Calls<
   UnfencedActivities,
   [options: ActivityOptions & { taskQueue: string }]
 > = activityProxy((name, input, options) => scheduleActivity(name, [input], options));

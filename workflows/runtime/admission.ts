@@ -18,8 +18,8 @@ import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal } from './messages.ts';
 import type { Operation } from './operation.ts';
-import { pollingOptions, RECORD_ACTIVITY_OPTIONS } from './retries.ts';
-import { scheduleWithoutLease } from './activities.ts';
+import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
+import { scheduleActivityWithoutLockLease } from './activities.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 
@@ -54,7 +54,7 @@ export function createZoneLockClient(operation: Operation): ZoneLockClient {
   });
   const answered = () => end !== undefined;
   const ask = (request: LockRequest) =>
-    scheduleWithoutLease['keeper.ask'](request, {
+    scheduleActivityWithoutLockLease['keeper.ask'](request, {
       ...pollingOptions(MONTH_MS),
       taskQueue: TASK_QUEUES.keeper,
       summary: `requesting the lock on ${request.zone}`,
@@ -93,10 +93,10 @@ export function createZoneLockClient(operation: Operation): ZoneLockClient {
       const { id, endsZone, input } = operation;
       if (!asked || input.zone === undefined) return;
       try {
-        await scheduleWithoutLease['keeper.release'](
+        await scheduleActivityWithoutLockLease['keeper.release'](
           { zone: input.zone, operation: id, last: endsZone },
           {
-            ...RECORD_ACTIVITY_OPTIONS,
+            ...STATE_WRITE_ACTIVITY_OPTIONS,
             taskQueue: TASK_QUEUES.keeper,
             summary: `releasing the lock on ${input.zone}`,
           },

@@ -3,10 +3,10 @@ import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import type { RunControl } from './run-control.ts';
 import {
   planHashApprovedBeforeLock,
-  endRunWithoutLock,
+  stopBodyIfZoneLockNotHeld,
   runUntilApprovalWithoutLock,
 } from './early-approval.ts';
-import { declinedFailure } from './questions.ts';
+import { createDeclinedFailure } from './questions.ts';
 
 /** Operations whose plan has been approved. */
 const approved = new WeakSet<RunControl>();
@@ -33,7 +33,7 @@ export async function approveBeforeLocking(
 }
 
 /** Marks an operation as approved without asking. Used after continue-as-new, since the previous run was approved. */
-export const markApproved = (operation: RunControl): void => void approved.add(operation);
+export const markOperationApproved = (operation: RunControl): void => void approved.add(operation);
 
 /**
  * Called before every change, so that no operation can skip its approval by mistake.
@@ -42,7 +42,7 @@ export const markApproved = (operation: RunControl): void => void approved.add(o
  */
 export function assertPlanApproved(operation: RunControl): void {
   if (!operation.row.approval || approved.has(operation)) return;
-  throw declinedFailure('Cannot change anything: no plan has been approved yet');
+  throw createDeclinedFailure('Cannot change anything: no plan has been approved yet');
 }
 
 /** Requires the approval, then waits while the operation is paused. */
@@ -57,15 +57,19 @@ export async function waitUntilMutationAllowed(operation: RunControl): Promise<v
  *
  * @throws {ApplicationFailure} `Declined` if the plan is rejected, or if a different plan was approved
  */
-export async function approve(operation: RunControl, planHash: string, what: string): Promise<void> {
+export async function obtainPlanApproval(
+  operation: RunControl,
+  planHash: string,
+  what: string,
+): Promise<void> {
   if (approved.has(operation)) return;
   await obtainApproval(operation, planHash, what);
-  endRunWithoutLock(operation, planHash);
+  stopBodyIfZoneLockNotHeld(operation, planHash);
   approved.add(operation);
 }
 
 /** Returns a hash of the plan and run for use in a question's id, so that an answer cannot apply to another plan or run. */
-export const planQuestionKey = (plan: string): string =>
+export const hashPlanAndRunForQuestionId = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
 async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
@@ -73,16 +77,16 @@ async function obtainApproval(operation: RunControl, planHash: string, what: str
   const { approvedPlan = planHashApprovedBeforeLock(operation), doubt } = operation.input;
   if (approvedPlan === planHash) return;
   if (approvedPlan !== undefined) {
-    throw declinedFailure(
+    throw createDeclinedFailure(
       `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; review the plan again`,
     );
   }
   const choice = await operation.ask({
-    id: `approve-${planQuestionKey(planHash)}`,
+    id: `approve-${hashPlanAndRunForQuestionId(planHash)}`,
     text: `Approve plan ${planHash.slice(0, 12)} to ${what}${doubt === undefined ? '' : `, although ${doubt}`}?`,
     choices: ['approve', 'reject'],
     default: 'reject',
   });
   if (choice !== 'approve')
-    throw declinedFailure(`Plan ${planHash.slice(0, 12)} to ${what} was not approved`);
+    throw createDeclinedFailure(`Plan ${planHash.slice(0, 12)} to ${what} was not approved`);
 }

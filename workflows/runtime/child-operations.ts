@@ -9,7 +9,7 @@ import {
 import type { FailureType } from '../../domain/errors.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { readClusterResources } from './cluster-resources.ts';
+import { readAwsResourcesCreatedByCluster } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
 import type { FailedUndo } from './questions.ts';
@@ -58,7 +58,7 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
 
 /** Throws if the zone has persistent volumes or does not respond, so that a rollback never destroys data. */
 async function refuseIfHoldsData(zone: string): Promise<void> {
-  const made = await readClusterResources(zone);
+  const made = await readAwsResourcesCreatedByCluster(zone);
   if (made !== undefined && made.kept === undefined) return;
   const why =
     made === undefined ? 'it is not responding, so its volumes are unknown' : `it has volumes: ${made.kept}`;

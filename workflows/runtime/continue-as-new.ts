@@ -11,10 +11,10 @@ import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { continueAsNewStateName } from '../../domain/store/operation-text.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
-import { scheduleRead } from './activities.ts';
+import { scheduleReadOnlyActivity } from './activities.ts';
 import type { ZoneLockClient } from './admission.ts';
-import { markApproved } from './approval.ts';
-import { readPagedText, writePagedText } from './stored-text.ts';
+import { markOperationApproved } from './approval.ts';
+import { readTextFromStoreInPages, writeTextToStoreInPages } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
@@ -44,7 +44,7 @@ const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: contin
  *
  * @param most a lower event limit, if the next unit of work adds more than a few hundred
  */
-export async function continueAsNewIfLong(
+export async function continueAsNewIfHistoryIsLong(
   operation: Operation,
   left: unknown,
   most = MAX_EVENTS,
@@ -54,7 +54,7 @@ export async function continueAsNewIfLong(
   const runs = (input.earlier?.runs ?? 0) + 1;
   const saved: SavedState = { status: status.past, undos: undos.left, fence, left };
   const text = JSON.stringify(saved);
-  const pages = await writePagedText(nameOf(operation, runs), text, (page, summary) =>
+  const pages = await writeTextToStoreInPages(nameOf(operation, runs), text, (page, summary) =>
     operation.mutate['page.write'](page, summary),
   );
   // A pause or an abort is not passed to the next run, so both are handled here.
@@ -66,7 +66,7 @@ export async function continueAsNewIfLong(
 }
 
 /** Restores the state saved before continue-as-new. Reading it is not cancellable, because a rollback needs it. */
-export async function restorePreviousRun(
+export async function restoreStateAfterContinueAsNew(
   operation: Operation,
   admission: ZoneLockClient,
   earlier: Earlier,
@@ -78,7 +78,7 @@ export async function restorePreviousRun(
   operation.undos.restore(undos);
   operation.carriedState = left;
   admission.restore(fence);
-  markApproved(operation);
+  markOperationApproved(operation);
   await operation.waitIfPaused();
 }
 
@@ -87,8 +87,8 @@ type Earlier = NonNullable<OperationInput['earlier']>;
 async function readSavedState(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<SavedState> {
   const { scheduleToCloseTimeout: _patient, ...options } = SHORT_ACTIVITY_OPTIONS;
   try {
-    const text = await readPagedText(nameOf(operation, runs), pages, (page, summary) =>
-      scheduleRead['page.read'](page, { ...options, summary }),
+    const text = await readTextFromStoreInPages(nameOf(operation, runs), pages, (page, summary) =>
+      scheduleReadOnlyActivity['page.read'](page, { ...options, summary }),
     );
     if (sha256Hex(text) !== sha256)
       throw new Error(

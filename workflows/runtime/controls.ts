@@ -1,5 +1,5 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
-import { operationControlArgs, decideArgs, formatPausedBy } from '../../domain/explain.ts';
+import { operationControlArgs, decisionArgsSchema, formatPausedBy } from '../../domain/explain.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
@@ -31,7 +31,7 @@ function earlierAnswerText({ decisions }: OperationStatus, question: string): st
 }
 
 /** The status line that an aborted operation shows during its rollback. */
-export const ABORTED_HEADLINE = 'aborted: undoing what was done';
+export const ABORTED_OPERATION_STATUS_LINE = 'aborted: undoing what was done';
 
 /** Who aborted the operation and why, e.g. ` (bob: superseded by …)`. Empty if no reason was given. */
 export function abortReasonText({ decisions }: OperationStatus): string {
@@ -94,7 +94,7 @@ export function installOperationHandlers(status: OperationStatus, abort: () => v
     ({ actor, actorName, reason = '' }) => {
       aborting = true;
       status.decided({ question: 'abort', choice: 'abort', actor, actorName, reason });
-      status.undoing(ABORTED_HEADLINE);
+      status.undoing(ABORTED_OPERATION_STATUS_LINE);
       abort();
       return 'aborting: what was done is being undone';
     },
@@ -114,7 +114,7 @@ export function installOperationHandlers(status: OperationStatus, abort: () => v
     },
     {
       validator: (args) => {
-        if (!decideArgs.safeParse(args).success)
+        if (!decisionArgsSchema.safeParse(args).success)
           throw refuse('Cannot decide: expected {question, choice, reason, actor}');
         mustBeWithinLimits(args);
         mustBeOpen();

@@ -30,14 +30,15 @@ export async function runUntilApprovalWithoutLock(
 }
 
 /** True if the operation's body has already run once without the zone lock. The zone might have changed since. */
-export const hasRunWithoutLock = (operation: object): boolean => passes.get(operation)?.isOver === true;
+export const hasBodyRunWithoutZoneLock = (operation: object): boolean =>
+  passes.get(operation)?.isOver === true;
 
 /** Returns the hash of the plan that the user approved before the zone lock was taken, if any. */
 export const planHashApprovedBeforeLock = (operation: object): string | undefined =>
   passes.get(operation)?.approved;
 
 /** If the operation's body is running without the zone lock, records the approved plan and throws to stop the body. */
-export function endRunWithoutLock(operation: object, planHash: string): void {
+export function stopBodyIfZoneLockNotHeld(operation: object, planHash: string): void {
   const pass = passes.get(operation);
   if (pass === undefined || pass.isOver) return;
   pass.approved = planHash;
@@ -48,6 +49,6 @@ export function endRunWithoutLock(operation: object, planHash: string): void {
  * If the operation's body is running without the zone lock, throws so that it runs again with the lock. Call it before
  * any question other than the approval, and before a write that could race with another operation.
  */
-export function requireLock(operation: object): void {
+export function requireZoneLock(operation: object): void {
   if (passes.get(operation)?.isOver === false) throw new EndOfPass();
 }

@@ -5,14 +5,14 @@ import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
-import { ABORTED_HEADLINE, abortReasonText } from './controls.ts';
+import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
 import { failureType, NO_ROLLBACK_FAILURE_TYPE } from './failure-types.ts';
-import { writePagedText } from './stored-text.ts';
+import { writeTextToStoreInPages } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
 import type { FailedUndo } from './questions.ts';
-import { RECORD_ACTIVITY_OPTIONS } from './retries.ts';
-import { sweepForLeftovers, runUndosOrAsk, type UndoEntry } from './undo.ts';
+import { STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
+import { sweepForLeftoverResources, runUndosAndAskOnFailure, type UndoEntry } from './undo.ts';
 
 /**
  * Ends a successful operation: deletes its temporary resources and writes its record. If a deletion fails, the
@@ -25,9 +25,9 @@ export async function finishSucceededOperation<R>(operation: Operation, result: 
   let left: string[] = [];
   if (temporary.length > 0) {
     status.undoing('deleting temporary resources');
-    stuck = await runUndosOrAsk(temporary, operation);
+    stuck = await runUndosAndAskOnFailure(temporary, operation);
     const kinds = kindsOf(operation);
-    left = await sweepForLeftovers(
+    left = await sweepForLeftoverResources(
       scopeOf(operation),
       { kept: keptIds(operation, temporary), undos: temporary, kinds },
       operation,
@@ -72,11 +72,11 @@ export async function finishFailedOperation(
   const kept = error instanceof ApplicationFailure && error.type === NO_ROLLBACK_FAILURE_TYPE;
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
-  status.undoing(outcome === 'aborted' ? ABORTED_HEADLINE : 'undoing what was done');
+  status.undoing(outcome === 'aborted' ? ABORTED_OPERATION_STATUS_LINE : 'undoing what was done');
   await undos.plansEnded();
   const entries = kept ? undos.entries.filter((entry) => entry.temporary) : undos.entries;
   const stuck = [
-    ...(await runUndosOrAsk(entries, operation)),
+    ...(await runUndosAndAskOnFailure(entries, operation)),
     ...(kept ? [] : await undoChildOperations(operation)),
   ];
   const kinds = kindsOf(operation);
@@ -85,7 +85,7 @@ export async function finishFailedOperation(
   const left =
     kept || kinds.length === 0
       ? []
-      : await sweepForLeftovers(
+      : await sweepForLeftoverResources(
           scopeOf(operation),
           { kept: keptIds(operation, entries), undos: entries, kinds, of },
           operation,
@@ -182,11 +182,11 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
   const { id } = operation;
   try {
     const write = (page: MutationInput<'page.write'>, summary: string) =>
-      scheduleMutation['page.write'](page, operation, { ...RECORD_ACTIVITY_OPTIONS, summary });
-    const stepPages = isLong ? await writePagedText({ operation: id, of: 'steps' }, text, write) : 0;
+      scheduleMutation['page.write'](page, operation, { ...STATE_WRITE_ACTIVITY_OPTIONS, summary });
+    const stepPages = isLong ? await writeTextToStoreInPages({ operation: id, of: 'steps' }, text, write) : 0;
     const record = { operation: id, content, stepPages };
     await scheduleMutation['record.write'](record, operation, {
-      ...RECORD_ACTIVITY_OPTIONS,
+      ...STATE_WRITE_ACTIVITY_OPTIONS,
       summary: 'writing the record',
     });
   } catch (error) {

@@ -37,7 +37,7 @@ export function failureType(error: unknown): string {
 }
 
 /** Converts an activity's schedule-to-close timeout into a `GaveUp` failure. Returns any other error unchanged. */
-export function timeoutToGaveUpFailure(ms: number, what: string, error: unknown): unknown {
+export function convertScheduleToCloseTimeout(ms: number, what: string, error: unknown): unknown {
   if (!(error instanceof ActivityFailure)) return error;
   // The deadline can pass between two attempts or during one.
   if (error.retryState !== 'TIMEOUT' && !timedOut(error, 'SCHEDULE_TO_CLOSE')) return error;
@@ -51,7 +51,7 @@ export function timeoutToGaveUpFailure(ms: number, what: string, error: unknown)
 }
 
 /** Wraps a failure so that the operation ends without a rollback. */
-export const withoutRollback = (cause: TemporalFailure): TemporalFailure =>
+export const markFailureAsNoRollback = (cause: TemporalFailure): TemporalFailure =>
   ApplicationFailure.create({
     type: NO_ROLLBACK_FAILURE_TYPE,
     nonRetryable: true,

@@ -9,22 +9,22 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
 import {
   activityProxy,
-  isMutatingWait,
+  isMutatingWaitActivity,
   scheduleActivityByName,
-  scheduleWithLease,
+  scheduleActivityWithLockLease,
   type MutationActivityProxy,
   type ReadActivityProxy,
   type WaitActivityProxy,
 } from './activities.ts';
 import { waitUntilMutationAllowed, assertPlanApproved } from './approval.ts';
 import { RunControl } from './run-control.ts';
-import { timeoutToGaveUpFailure } from './failure-types.ts';
+import { convertScheduleToCloseTimeout } from './failure-types.ts';
 import type { FailedUndo } from './questions.ts';
 import {
   SHORT_ACTIVITY_OPTIONS,
   UNDO_ACTIVITY_OPTIONS,
   pollingOptions,
-  RECORD_ACTIVITY_OPTIONS,
+  STATE_WRITE_ACTIVITY_OPTIONS,
 } from './retries.ts';
 import { runUndos } from './undo.ts';
 
@@ -154,7 +154,8 @@ export class Operation extends RunControl {
 
   async #mutate(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await waitUntilMutationAllowed(this);
-    const mutate = () => scheduleWithLease(name, input, this, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
+    const mutate = () =>
+      scheduleActivityWithLockLease(name, input, this, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
     return this.askOnFailure(summary, mutate, 'MachineFailed');
   }
 
@@ -165,10 +166,10 @@ export class Operation extends RunControl {
     { zone, giveUpMs }: NonCancellableOptions = {},
   ): Promise<unknown> {
     assertPlanApproved(this);
-    const defaults = zone === undefined ? RECORD_ACTIVITY_OPTIONS : UNDO_ACTIVITY_OPTIONS;
+    const defaults = zone === undefined ? STATE_WRITE_ACTIVITY_OPTIONS : UNDO_ACTIVITY_OPTIONS;
     const options = giveUpMs === undefined ? defaults : { ...defaults, scheduleToCloseTimeout: giveUpMs };
     return CancellationScope.nonCancellable(() =>
-      scheduleWithLease(name, input, this, { ...options, summary }, zone),
+      scheduleActivityWithLockLease(name, input, this, { ...options, summary }, zone),
     );
   }
 
@@ -197,17 +198,17 @@ export class Operation extends RunControl {
     const activityOptions = { ...pollingOptions(giveUpMs, attemptMs), summary };
     try {
       return await this.status.whileWaiting(note, () =>
-        isMutatingWait(name)
-          ? scheduleWithLease(name, input, this, activityOptions, zone)
+        isMutatingWaitActivity(name)
+          ? scheduleActivityWithLockLease(name, input, this, activityOptions, zone)
           : scheduleActivityByName(name, input, activityOptions, zone),
       );
     } catch (error) {
-      throw timeoutToGaveUpFailure(giveUpMs, what, error);
+      throw convertScheduleToCloseTimeout(giveUpMs, what, error);
     }
   }
 
   #beforeWait(name: string): Promise<void> {
-    return isMutatingWait(name) ? waitUntilMutationAllowed(this) : this.waitIfPaused();
+    return isMutatingWaitActivity(name) ? waitUntilMutationAllowed(this) : this.waitIfPaused();
   }
 
   /** Runs `body` and shows it as a step in the operation's progress. */

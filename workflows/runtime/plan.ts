@@ -1,9 +1,9 @@
 import { splitIntoPages, type TextPage } from '../../domain/store/operation-text.ts';
 import type { PlannedOperation, PlannerResult, PlannerInput } from '../../domain/planners.ts';
-import { planInputTextName, type PlanPath } from '../../domain/store/plan.ts';
-import { scheduleMutation, scheduleRead, type MutationInput } from './activities.ts';
-import { writePagedText } from './stored-text.ts';
-import { hasRunWithoutLock } from './early-approval.ts';
+import { storedPlanInputName, type PlanPath } from '../../domain/store/plan.ts';
+import { scheduleMutation, scheduleReadOnlyActivity, type MutationInput } from './activities.ts';
+import { writeTextToStoreInPages } from './stored-text.ts';
+import { hasBodyRunWithoutZoneLock } from './early-approval.ts';
 import type { Operation } from './operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 
@@ -21,7 +21,7 @@ export const makePlan = <T extends PlannedOperation>(
 type Outlined = 'ApplyServices' | 'CreateZone' | 'UpdateZone';
 
 /** Makes and stores a plan too large for a workflow history, and returns only its summary. See `readPlanItem`. */
-export const makePlanOutline = <T extends Outlined>(
+export const storePlanAndReturnSummary = <T extends Outlined>(
   operation: Operation,
   type: T,
   input: PlannerInput<T>,
@@ -54,11 +54,17 @@ async function makeAndRead<R>(
   const write = (page: MutationInput<'page.write'>, summary: string) =>
     scheduleMutation['page.write'](page, operation, { ...SHORT_ACTIVITY_OPTIONS, summary });
   const text = JSON.stringify(input);
-  const again = hasRunWithoutLock(operation) ? ({ again: true } as const) : {};
+  const again = hasBodyRunWithoutZoneLock(operation) ? ({ again: true } as const) : {};
   const given =
     splitIntoPages(text).length === 1
       ? input
-      : { pages: await writePagedText({ operation: id, of: planInputTextName(again) }, text, write) };
+      : {
+          pages: await writeTextToStoreInPages(
+            { operation: id, of: storedPlanInputName(again) },
+            text,
+            write,
+          ),
+        };
   const request = { operation: id, type, input: given, part, ...again };
   const first = await scheduleMutation['plan.make'](request, operation, {
     ...SHORT_ACTIVITY_OPTIONS,
@@ -66,7 +72,10 @@ async function makeAndRead<R>(
   });
   return readAllPages(first, (page) => {
     const summary = `reading the plan (${page + 1} of ${first.pages})`;
-    return scheduleRead['plan.page']({ operation: id, part, page }, { ...SHORT_ACTIVITY_OPTIONS, summary });
+    return scheduleReadOnlyActivity['plan.page'](
+      { operation: id, part, page },
+      { ...SHORT_ACTIVITY_OPTIONS, summary },
+    );
   });
 }
 

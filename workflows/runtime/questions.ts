@@ -11,7 +11,7 @@ import {
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationStatus } from './status.ts';
-import { failureType, withoutRollback } from './failure-types.ts';
+import { failureType, markFailureAsNoRollback } from './failure-types.ts';
 
 /** The parts of an operation that asking a question needs. */
 export interface QuestionContext {
@@ -105,7 +105,7 @@ export async function askAboutFailedUndos(
 }
 
 /** Creates the non-retryable `Declined` failure that ends an operation when a question is answered with a refusal. */
-export const declinedFailure = (message: string): ApplicationFailure =>
+export const createDeclinedFailure = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
 async function askAboutFailure(
@@ -146,8 +146,8 @@ export async function handleStepFailure(
 ): Promise<void> {
   if (operation.ending) throw operation.ending;
   if (FATAL_TYPES.includes(failureType(error)))
-    throw operation.end(operation.status.noReturn === undefined ? error : withoutRollback(error));
+    throw operation.end(operation.status.noReturn === undefined ? error : markFailureAsNoRollback(error));
   const choice = await askAboutFailure(operation, step, error);
   if (choice === 'retry') return;
-  throw operation.end(choice === 'keep' ? withoutRollback(error) : error);
+  throw operation.end(choice === 'keep' ? markFailureAsNoRollback(error) : error);
 }

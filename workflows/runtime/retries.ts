@@ -10,7 +10,7 @@ const heartbeatTimeout = '30 seconds';
  * Activity options for a resource handler, which makes a few AWS calls. It is retried for ten minutes while AWS is
  * unavailable or not ready; then the operation asks the user. Each AWS request times out before the activity does.
  */
-export const HANDLER_ACTIVITY_OPTIONS: ActivityOptions = {
+export const RESOURCE_HANDLER_ACTIVITY_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '2 minutes',
   scheduleToCloseTimeout: '10 minutes',
   heartbeatTimeout,
@@ -45,7 +45,7 @@ export const UNDO_ACTIVITY_OPTIONS: ActivityOptions = {
 };
 
 /** Activity options for writing records, manifests and leases. Other operations rely on them, so retries last a day. */
-export const RECORD_ACTIVITY_OPTIONS: ActivityOptions = {
+export const STATE_WRITE_ACTIVITY_OPTIONS: ActivityOptions = {
   ...LONG_RETRIES,
   scheduleToCloseTimeout: '24 hours',
 };

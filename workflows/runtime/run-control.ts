@@ -5,7 +5,7 @@ import type { OperationInput, OperationDefinition } from '../../domain/operation
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
-import { requireLock } from './early-approval.ts';
+import { requireZoneLock } from './early-approval.ts';
 import { askUser, handleStepFailure, type QuestionSpec, type QuestionContext } from './questions.ts';
 import { UndoStack } from './undo.ts';
 
@@ -97,7 +97,7 @@ export class RunControl implements QuestionContext {
       } catch (error) {
         if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
         if (rethrown.some((type) => type === failureType(error))) throw error;
-        requireLock(this);
+        requireZoneLock(this);
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
         for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.

@@ -23,10 +23,10 @@ import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
 import { approveBeforeLocking } from './approval.ts';
-import { ABORTED_HEADLINE, installOperationHandlers } from './controls.ts';
+import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { Operation } from './operation.ts';
-import { restorePreviousRun } from './continue-as-new.ts';
+import { restoreStateAfterContinueAsNew } from './continue-as-new.ts';
 
 /**
  * Runs an operation: validates its input, installs the queries and controls, takes the zone lock and runs `body`. After a
@@ -47,13 +47,13 @@ export async function runOperation<S extends InputSchema, R>(
     // Unlike an abort, a workflow cancellation has no validator to refuse it. Past a commit point, it is ignored here.
     if (status.noReturn !== undefined) return;
     operation.end(new CancelledFailure('Aborted'));
-    if (status.phase === 'running') status.undoing(ABORTED_HEADLINE);
+    if (status.phase === 'running') status.undoing(ABORTED_OPERATION_STATUS_LINE);
   });
   let result: R;
   try {
     result = await root.run(() =>
       asFailures(async () => {
-        if (input.earlier) await restorePreviousRun(operation, admission, input.earlier);
+        if (input.earlier) await restoreStateAfterContinueAsNew(operation, admission, input.earlier);
         else {
           await approveBeforeLocking(operation, () => body(operation, input));
           await admission.admit();

@@ -11,7 +11,7 @@ import {
 } from '@temporalio/workflow';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import {
-  explanationText,
+  operationStatusMarkdown,
   formatPausedBy,
   type AnsweredQuestion,
   type Explanation,
@@ -45,10 +45,10 @@ class StatusPublisher {
 
   write(explanation: Explanation): void {
     // Compare the unescaped text, as recorded histories did: a change in when the memo is written would break replay.
-    const text = explanationText(explanation, String);
+    const text = operationStatusMarkdown(explanation, String);
     if (text === this.#text) return;
     this.#text = text;
-    setCurrentDetails(explanationText(explanation));
+    setCurrentDetails(operationStatusMarkdown(explanation));
     upsertMemo({ explain: explanation });
     if (explanation.state === this.#state) return;
     this.#state = explanation.state;

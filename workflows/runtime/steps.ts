@@ -4,7 +4,7 @@
  */
 import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/workflow';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import {
   dependenciesOf,
@@ -21,8 +21,8 @@ import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
 import { withTaskQueue, taskQueueForKind } from './queues.ts';
 import { describeWaitWithDeadline, waitUntilResourceReady } from './readiness.ts';
-import { HANDLER_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
-import { continueAsNewIfLong, isHistoryLong } from './continue-as-new.ts';
+import { RESOURCE_HANDLER_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
+import { continueAsNewIfHistoryIsLong, isHistoryLong } from './continue-as-new.ts';
 import type { UndoEntry } from './undo.ts';
 
 type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
@@ -63,7 +63,7 @@ export interface ApplyPlanOptions {
 }
 
 /** Returns the outputs of the plan steps that finished before the workflow continued as new, keyed by step id. */
-export const refsFromEarlierRuns = ({ carriedState: left }: Operation): StepOutputs =>
+export const stepOutputsFromEarlierRuns = ({ carriedState: left }: Operation): StepOutputs =>
   new Map((left as { readonly made: readonly [string, Ref][] } | undefined)?.made);
 
 /** Thrown by a plan step that is postponed until after continue-as-new. */
@@ -90,10 +90,10 @@ async function applySteps(
 ): Promise<StepOutputs> {
   assertPlanApproved(operation);
   const refs = new Map<string, Ref>(options.refs ?? []);
-  if (options.inRuns) for (const [step, ref] of refsFromEarlierRuns(operation)) refs.set(step, ref);
+  if (options.inRuns) for (const [step, ref] of stepOutputsFromEarlierRuns(operation)) refs.set(step, ref);
   const steps = all
     .filter(({ step }) => !refs.has(step))
-    .map((step) => ({ ...step, summary: displayText(step.summary) }));
+    .map((step) => ({ ...step, summary: rewordForDisplay(step.summary) }));
   let begun = 0;
   const running = new Map<string, Promise<void>>();
   const lowest = operation.undos.nextLayer;
@@ -124,7 +124,7 @@ async function applySteps(
   const reasons = rejected.filter((reason) => !(reason instanceof LeftToNextRun));
   if (reasons.length === 0) {
     await options.ledger?.written();
-    if (rejected.length > 0) await continueAsNewIfLong(operation, { made: [...refs] });
+    if (rejected.length > 0) await continueAsNewIfHistoryIsLong(operation, { made: [...refs] });
     return refs;
   }
   // Throw a programming error first, because it must not cause a rollback; otherwise the failure that ended the operation.
@@ -209,7 +209,7 @@ async function createAndWait(
       `${kind}.create`,
       [{ ...input, tags, lease: operation.lease }],
       withTaskQueue(taskQueue, {
-        ...HANDLER_ACTIVITY_OPTIONS,
+        ...RESOURCE_HANDLER_ACTIVITY_OPTIONS,
         ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
         summary,
       }),

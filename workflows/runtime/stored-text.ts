@@ -1,14 +1,14 @@
-import type { WritePageInput } from '../../activities/store/store-mutations.ts';
+import type { WriteTextPageInput } from '../../activities/store/store-mutations.ts';
 import { splitIntoPages, type TextPageId } from '../../domain/store/operation-text.ts';
 
 type Text = Omit<TextPageId, 'page'>;
 type Call<I, R> = (input: I, summary: string) => Promise<R>;
 
 /** Writes a text that may exceed a payload to the zone store, in pages. Returns the number of pages. */
-export async function writePagedText(
+export async function writeTextToStoreInPages(
   name: Text,
   text: string,
-  write: Call<WritePageInput, unknown>,
+  write: Call<WriteTextPageInput, unknown>,
 ): Promise<number> {
   const pages = splitIntoPages(text);
   const all = pages.map((one, page) =>
@@ -18,8 +18,8 @@ export async function writePagedText(
   return pages.length;
 }
 
-/** Reads a text that `writePagedText` wrote. */
-export async function readPagedText(
+/** Reads a text that `writeTextToStoreInPages` wrote. */
+export async function readTextFromStoreInPages(
   name: Text,
   pages: number,
   read: Call<TextPageId, string>,

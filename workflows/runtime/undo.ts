@@ -15,7 +15,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { scheduleRead } from './activities.ts';
+import { scheduleReadOnlyActivity } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
 import { askAboutFailedUndos, type QuestionContext, type FailedUndo } from './questions.ts';
@@ -219,7 +219,7 @@ const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO_ACTIVITY_OPTIONS, scheduleTo
 const SLOW_MS = 10 * 60_000;
 
 /** Runs the undos, and asks the user about failed ones until all succeed or the user gives up. Returns the failed ones. */
-export async function runUndosOrAsk(
+export async function runUndosAndAskOnFailure(
   entries: readonly UndoEntry[],
   operation: UndoContext & QuestionContext,
 ): Promise<readonly FailedUndo[]> {
@@ -255,7 +255,7 @@ export interface SweepOptions {
  * Searches for resources that should have been deleted, and returns those that remain. Two searches in a row must find
  * nothing, far enough apart for in-flight AWS requests to finish. Resources that appear late are undone first.
  */
-export async function sweepForLeftovers(
+export async function sweepForLeftoverResources(
   scope: SweepScope,
   { kept, undos, kinds, of }: SweepOptions,
   operation: UndoContext,
@@ -267,7 +267,7 @@ export async function sweepForLeftovers(
       for (let round = 1; clean < 2 && (round <= MAX_SWEEPS || clean > 0); round++) {
         const summary = `checking for leftovers (${round})`;
         const request = { scope, kept: [...kept], steps: of, ...(kinds === undefined ? {} : { kinds }) };
-        found = await scheduleRead.sweep(request, { ...SHORT_ACTIVITY_OPTIONS, summary });
+        found = await scheduleReadOnlyActivity.sweep(request, { ...SHORT_ACTIVITY_OPTIONS, summary });
         clean = found.left.length === 0 ? clean + 1 : 0;
         const steps = new Set(found.left.map(({ step }) => step));
         await runUndos(

@@ -4,15 +4,15 @@ import {
   removedInstances,
   type InPlaceServiceChange,
 } from '../../domain/services/plan/change.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
-import { startInBatches, retireInstances, type RollResult } from './roll.ts';
-import { updateDefinitionStep, addInstancesStep, placementSteps } from './steps.ts';
-import { waitUntilRegistered, waitUntilDefinitionLoaded } from './waits.ts';
+import { startServiceInstancesInBatches, drainAndStopServiceInstances, type RollResult } from './roll.ts';
+import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
+import { waitUntilInstancesRegistered, waitUntilRoutersLoadDefinition } from './waits.ts';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function updateServiceInPlace(
@@ -27,20 +27,20 @@ export async function updateServiceInPlace(
   await recorder.beginAdjustment(plan);
   if (toStart.count > 0) await start(operation, plan, toStart, serving);
   if (!isEqualJson(plan.definition, plan.definedAs)) {
-    await applyPlan(operation, [updateDefinitionStep(plan)]);
-    await waitUntilDefinitionLoaded(operation, plan);
+    await applyPlan(operation, [serviceDefinitionUpdateStep(plan)]);
+    await waitUntilRoutersLoadDefinition(operation, plan);
   }
   const keep = Math.max(0, serving - toStop.count);
   const going = toStop.count === 0 ? [] : [toStop];
   const retirement = { going, keep, drainSeconds: spec.drain_seconds, found: found.generations };
-  const cut = going.length === 0 ? [] : await retireInstances(operation, plan, retirement);
+  const cut = going.length === 0 ? [] : await drainAndStopServiceInstances(operation, plan, retirement);
   await commit(operation, plan, recorder);
   return {
     service,
     version: runs.version,
     cut,
-    instances: instancesText(service, { ...runs, count }),
-    stopped: toStop.count === 0 ? '' : instancesText(service, toStop),
+    instances: formatServiceInstanceRange(service, { ...runs, count }),
+    stopped: toStop.count === 0 ? '' : formatServiceInstanceRange(service, toStop),
   };
 }
 
@@ -51,13 +51,13 @@ async function start(
   keep: number,
 ): Promise<void> {
   const { service, batches, health } = plan;
-  const text = instancesText(service, toStart);
+  const text = formatServiceInstanceRange(service, toStart);
   await operation.asStep(`start ${text}`, async () => {
-    await applyPlan(operation, [...placementSteps(plan), addInstancesStep(plan, toStart, keep)]);
-    await startInBatches(operation, plan, toStart, { batches, health });
+    await applyPlan(operation, [...servicePlacementSteps(plan), addInstancesStep(plan, toStart, keep)]);
+    await startServiceInstancesInBatches(operation, plan, toStart, { batches, health });
   });
   await operation.asStep(`announce ${text}`, () =>
-    waitUntilRegistered(operation, plan, { service, ...toStart }, toStart.count),
+    waitUntilInstancesRegistered(operation, plan, { service, ...toStart }, toStart.count),
   );
 }
 

@@ -11,27 +11,27 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { inlineServices } from '../../domain/operations/deprecated-inputs.ts';
+import { extractInlineServicesSpec } from '../../domain/operations/deprecated-inputs.ts';
 import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { makePlanOutline, readPlanItem } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
+import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { readServicesInBatches, readRecordedServices } from '../manifest/services.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
-import { waitUntilTerminated, rollService, type RollResult } from './roll.ts';
+import { waitUntilServiceInstancesStopped, rollService, type RollResult } from './roll.ts';
 import {
-  correctServicesRecord,
+  syncRecordWithRunningServices,
   withoutInstanceStatus,
   assertNoAutoscalers,
 } from './rolling-service-update.ts';
-import { waitUntilDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
+import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -66,7 +66,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
     for (const [list, at] of items.slice(done)) {
       const rolled = await applyItem(operation, input, outline, list, at);
       checkpoint = { outline, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
-      if (checkpoint.done < items.length) await continueAsNewIfLong(operation, checkpoint);
+      if (checkpoint.done < items.length) await continueAsNewIfHistoryIsLong(operation, checkpoint);
     }
     const { adjustments, unchanged, gone } = outline;
     return {
@@ -82,7 +82,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
 
 /** Saves services given inline to the zone store, where the planner reads them. This needs no approval: no zone changes. */
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
-  const inline = inlineServices(raw);
+  const inline = extractInlineServicesSpec(raw);
   if (inline === undefined) return;
   const options = { ...SHORT_ACTIVITY_OPTIONS, summary: 'storing the services given in the input' };
   await scheduleMutation['services.store']({ bucket, text: inline.text }, operation, options);
@@ -107,7 +107,7 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   const recorded = await readRecordedServices(operation, input, names);
   // Correct the record only for services that this operation has locked. Other operations might be changing the others.
   const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
-  await correctServicesRecord(
+  await syncRecordWithRunningServices(
     createServicesRecorder(operation, input, recorded),
     recorded,
     Object.fromEntries(held),
@@ -115,8 +115,8 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   const current = Object.fromEntries(
     Object.entries(running).map(([name, found]) => [name, withoutInstanceStatus(found)]),
   );
-  const outline = await makePlanOutline(operation, 'ApplyServices', { ...input, running: current });
-  await approve(operation, outline.hash, `change services of ${zone}`);
+  const outline = await storePlanAndReturnSummary(operation, 'ApplyServices', { ...input, running: current });
+  await obtainPlanApproval(operation, outline.hash, `change services of ${zone}`);
   checkLockScope(outline, input);
   return { outline, done: 0, rolled: [] };
 }
@@ -190,7 +190,7 @@ async function removeService(
   drainSeconds: number,
 ): Promise<void> {
   const { zone, service } = target;
-  const text = generations.map((one) => instancesText(service, one)).join(', ');
+  const text = generations.map((one) => formatServiceInstanceRange(service, one)).join(', ');
   await operation.asStep(`remove ${service}`, async () => {
     await waitUntilRoutesUnfrozen(operation, target);
     await operation.mutate['service.undefine'](
@@ -198,9 +198,9 @@ async function removeService(
       `removing ${service} from the HAProxy routers`,
       zone,
     );
-    await waitUntilDrained(operation, target, generations, drainSeconds);
+    await waitUntilInstancesDrained(operation, target, generations, drainSeconds);
     await operation.mutate['service.stop']({ service }, `stopping ${text}`, zone);
-    await waitUntilTerminated(operation, target, generations);
+    await waitUntilServiceInstancesStopped(operation, target, generations);
     const stopped = generations.map(({ generation }) => generation);
     await operation.mutate['service.settle'](
       { service, stopped },

@@ -10,10 +10,10 @@ import {
 } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { scheduleMutation, scheduleRead } from '../runtime/activities.ts';
-import { requireLock } from '../runtime/early-approval.ts';
+import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { requireZoneLock } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { SHORT_ACTIVITY_OPTIONS, RECORD_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { SHORT_ACTIVITY_OPTIONS, STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 
 type ServiceDetails = Pick<
   RecordedService,
@@ -56,11 +56,11 @@ export function createServicesRecorder(
         one && { ...storedFields(one), operation: operation.id, at },
       ]),
     );
-    requireLock(operation);
+    requireZoneLock(operation);
     // `services.json` must match what is running, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
       scheduleMutation['services.note']({ bucket, zone, at, services: entries, ...revised }, operation, {
-        ...RECORD_ACTIVITY_OPTIONS,
+        ...STATE_WRITE_ACTIVITY_OPTIONS,
         summary,
       }),
     );
@@ -77,7 +77,7 @@ export function createServicesRecorder(
   operation.afterFailure(async () => {
     for (const [service, plan] of open) {
       const summary = `describing ${service}`;
-      const found = await scheduleRead['service.look'](
+      const found = await scheduleReadOnlyActivity['service.look'](
         { service },
         { ...SHORT_ACTIVITY_OPTIONS, summary },
         zone,

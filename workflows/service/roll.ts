@@ -6,28 +6,32 @@ import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { totalInstances, type SurgeStep } from '../../domain/services/plan/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
-import { gateBoundText, queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
-import { planQuestionKey } from '../runtime/approval.ts';
+import {
+  formatMetricGateThreshold,
+  queriesWithoutNaN,
+  type MetricGate,
+} from '../../domain/services/spec/strategy.ts';
+import { hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
 import {
-  newGenerationSteps,
+  stepsForNewServiceGeneration,
   addInstancesStep,
   stopInstancesSteps,
   deregistrationSteps,
   type StoppingInstances,
 } from './steps.ts';
 import {
-  waitUntilRegistered,
-  waitUntilDrained,
+  waitUntilInstancesRegistered,
+  waitUntilInstancesDrained,
   serviceWaitOptions,
   type ServiceWaitParams,
 } from './waits.ts';
@@ -65,8 +69,8 @@ export async function rollService(
     service,
     version: next.version,
     cut,
-    instances: instancesText(service, next),
-    stopped: old.map((one) => instancesText(service, one)).join(', '),
+    instances: formatServiceInstanceRange(service, next),
+    stopped: old.map((one) => formatServiceInstanceRange(service, one)).join(', '),
   };
 }
 
@@ -98,7 +102,7 @@ async function replace(
     // If old instances are stopped in several stages, do not wait for unhealthy ones to register.
     const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
     const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
-    cut.push(...(await retireInstances(operation, plan, retirement)));
+    cut.push(...(await drainAndStopServiceInstances(operation, plan, retirement)));
     generations = staying;
   };
   const [first, ...others] = moves;
@@ -116,7 +120,7 @@ interface Growth {
 }
 
 /** Starts instances in batches. Each batch must be healthy before the next starts. */
-export async function startInBatches(
+export async function startServiceInstancesInBatches(
   operation: Operation,
   target: ServiceWaitParams,
   { generation, first }: Generation,
@@ -125,7 +129,7 @@ export async function startInBatches(
   const { service } = target;
   for (const count of batches) {
     const batch = { service, generation, first, count };
-    const text = instancesText(service, batch);
+    const text = formatServiceInstanceRange(service, batch);
     await operation.waitFor['service.grow'](
       { ...batch, health },
       { ...serviceWaitOptions(target, `${text} to run and be healthy`), summary: `starting ${text}` },
@@ -150,18 +154,19 @@ async function start(
 ): Promise<Found> {
   const { service, next, shape } = plan;
   const more = { ...next, first: next.first + from, count: to - from };
-  const text = instancesText(service, more);
+  const text = formatServiceInstanceRange(service, more);
   await operation.asStep(`start ${text}`, async () => {
     // Count only old instances: new ones may become unhealthy, and a rollback removes them.
     const kept = registeredCount(found.filter(({ generation }) => generation !== next.generation));
-    const steps = from === 0 ? newGenerationSteps(plan, kept) : [addInstancesStep(plan, more, kept, move)];
+    const steps =
+      from === 0 ? stepsForNewServiceGeneration(plan, kept) : [addInstancesStep(plan, more, kept, move)];
     await applyPlan(operation, steps);
     const batches = [...plan.batches.filter((count) => count > from && count < to), to];
     const prove = (count: number) => tryCanary(operation, plan, count);
-    await startInBatches(operation, plan, next, { batches, health: shape.health, prove });
+    await startServiceInstancesInBatches(operation, plan, next, { batches, health: shape.health, prove });
   });
   const { generations } = await operation.asStep(`announce ${text}`, () =>
-    waitUntilRegistered(operation, plan, { service, ...next, count: to }, to),
+    waitUntilInstancesRegistered(operation, plan, { service, ...next, count: to }, to),
   );
   return generations;
 }
@@ -183,16 +188,16 @@ interface Retirement {
  *
  * @returns the routers whose connections were still open at the drain timeout
  */
-export async function retireInstances(
+export async function drainAndStopServiceInstances(
   operation: Operation,
   target: ServiceWaitParams,
   { going, keep, drainSeconds, found, move }: Retirement,
 ): Promise<readonly string[]> {
   const { service } = target;
-  const text = going.map((one) => instancesText(service, one)).join(', ');
+  const text = going.map((one) => formatServiceInstanceRange(service, one)).join(', ');
   const cut = await operation.asStep(`withdraw and drain ${text}`, async () => {
     await applyPlan(operation, deregistrationSteps(target, statusOf(going, found), keep, move));
-    return waitUntilDrained(operation, target, going, drainSeconds);
+    return waitUntilInstancesDrained(operation, target, going, drainSeconds);
   });
   await operation.asStep(`stop ${text}`, async () => {
     await applyPlan(operation, stopInstancesSteps(target, statusOf(going, found), move));
@@ -201,7 +206,7 @@ export async function retireInstances(
 }
 
 /** Waits until stopped instances have terminated. */
-export async function waitUntilTerminated(
+export async function waitUntilServiceInstancesStopped(
   operation: Operation,
   target: ServiceWaitParams,
   going: readonly Generation[],
@@ -210,7 +215,7 @@ export async function waitUntilTerminated(
   const waits = going.map((one) =>
     operation.waitFor['service.stopped'](
       { service, ...one },
-      serviceWaitOptions(target, `${instancesText(service, one)} to terminate`),
+      serviceWaitOptions(target, `${formatServiceInstanceRange(service, one)} to terminate`),
     ),
   );
   await Promise.all(waits);
@@ -250,7 +255,7 @@ const statusOf = (
 async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const { service, next, shape, soakSeconds } = plan;
   if (soakSeconds === 0) return;
-  const text = instancesText(service, next);
+  const text = formatServiceInstanceRange(service, next);
   const until = new Date(Date.now() + soakSeconds * 1_000).toISOString();
   const instances = { service, ...next, until, health: shape.health };
   await operation.asStep(`watch ${text}`, () =>
@@ -264,16 +269,19 @@ async function soak(operation: Operation, plan: RollPlan): Promise<void> {
 /** Commits a roll: deletes the stopped generations and records the new one. The roll cannot be undone afterwards. */
 async function commit(operation: Operation, plan: RollPlan, recorder: ServicesRecorder): Promise<void> {
   const { zone, service, next, old, budget, moves } = plan;
-  await operation.passCommitPoint(`${instancesText(service, next)} have taken over`, async () => {
-    const stopped = old.map(({ generation }) => generation);
-    // A roll in several stages leaves annotations on the new generation, so have those cleared too.
-    const stays = moves ? { stays: next.generation } : {};
-    const what = { service, stopped, minAvailable: budget.after, ...stays };
-    const settled = operation.asStep(`settle ${service}`, () =>
-      operation.mutate['service.settle'](what, `deleting the stopped generations of ${service}`, zone),
-    );
-    await inParallel(settled, recorder.finish(plan));
-  });
+  await operation.passCommitPoint(
+    `${formatServiceInstanceRange(service, next)} have taken over`,
+    async () => {
+      const stopped = old.map(({ generation }) => generation);
+      // A roll in several stages leaves annotations on the new generation, so have those cleared too.
+      const stays = moves ? { stays: next.generation } : {};
+      const what = { service, stopped, minAvailable: budget.after, ...stays };
+      const settled = operation.asStep(`settle ${service}`, () =>
+        operation.mutate['service.settle'](what, `deleting the stopped generations of ${service}`, zone),
+      );
+      await inParallel(settled, recorder.finish(plan));
+    },
+  );
 }
 
 /**
@@ -285,17 +293,18 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
   if (canary?.count !== count) return;
   const { pauseSeconds } = canary;
   const first = { service, ...next, count };
-  const text = instancesText(service, first);
+  const text = formatServiceInstanceRange(service, first);
   await operation.asStep(`try ${text}`, async () => {
-    await waitUntilRegistered(operation, plan, first, count);
+    await waitUntilInstancesRegistered(operation, plan, first, count);
     const question = {
-      id: `canary-${planQuestionKey(hash)}`,
+      id: `canary-${hashPlanAndRunForQuestionId(hash)}`,
       text: `${text} ${count === 1 ? 'is' : 'are'} serving next to the old instances. Continue the roll?`,
       choices: ['continue', 'roll-back'],
       default: pauseSeconds === undefined ? 'roll-back' : 'continue',
     };
     const choice = await operation.ask(question, pauseSeconds && pauseSeconds * 1_000);
-    if (choice !== 'continue') throw declinedFailure(`The roll was not continued after the canary ${text}`);
+    if (choice !== 'continue')
+      throw createDeclinedFailure(`The roll was not continued after the canary ${text}`);
     await checkMetricGate(operation, plan);
   });
 }
@@ -304,7 +313,7 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
 async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<void> {
   const { gate } = plan;
   if (gate === undefined) return;
-  const what = `${gate.query} to be ${gateBoundText(gate)}`;
+  const what = `${gate.query} to be ${formatMetricGateThreshold(gate)}`;
   const ask = (query: string) =>
     operation.waitOrThrow['service.gate']({ ...gate, query }, serviceWaitOptions(plan, what));
   await operation.waitIfPaused();
@@ -322,7 +331,7 @@ async function askIgnoringNaN(gate: MetricGate, ask: (query: string) => Promise<
   try {
     return await ask(gate.query);
   } catch (error) {
-    const isNaN = reasonOf(error).includes(` is NaN, expected ${gateBoundText(gate)}`);
+    const isNaN = reasonOf(error).includes(` is NaN, expected ${formatMetricGateThreshold(gate)}`);
     if (!isNaN || !patched(IGNORES_NAN)) throw error;
   }
   const { ofVector, ofScalar } = queriesWithoutNaN(gate.query);

@@ -20,13 +20,13 @@ import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { operations } from '../../domain/operations.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { isRoll, queuedChangeHash } from '../../domain/services/plan/change.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import {
   generationsOf,
   type RecordedService,
   type RunningService,
 } from '../../domain/services/state/record.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
@@ -38,7 +38,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, async (operation, input) => {
     const { zone, bucket, service } = input;
     const what = `roll ${service} of ${zone}`;
-    if (input.queued) await approve(operation, queuedChangeHash(zone, input), what);
+    if (input.queued) await obtainPlanApproval(operation, queuedChangeHash(zone, input), what);
     const named = { bucket, zone, services: [service] };
     const [zoneState, found] = await inParallel(
       operation.read['services.ground'](named, `reading the stored state of the services of ${zone}`),
@@ -46,7 +46,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     );
     assertNoAutoscalers(service, found);
     const recorder = createServicesRecorder(operation, input, zoneState.recorded);
-    await correctServicesRecord(recorder, zoneState.recorded, { [service]: found });
+    await syncRecordWithRunningServices(recorder, zoneState.recorded, { [service]: found });
     const running = withoutInstanceStatus(found);
     const [current, ...others] = running.generations;
     const isUpToDate =
@@ -56,12 +56,12 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
       return {
         service,
         version: current.version,
-        instances: instancesText(service, current),
+        instances: formatServiceInstanceRange(service, current),
         stopped: '',
         cut: [],
       };
     const plan = await makePlan(operation, 'RollingServiceUpdate', { ...input, running });
-    await approve(operation, plan.hash, what);
+    await obtainPlanApproval(operation, plan.hash, what);
     return isRoll(plan)
       ? rollService(operation, plan, found, recorder)
       : updateServiceInPlace(operation, plan, found, recorder);
@@ -82,7 +82,7 @@ export const withoutInstanceStatus = ({
  * Updates the zone's `services.json` to match the running services. A plan made from an outdated record is refused, so
  * this lets the user's next plan succeed.
  */
-export async function correctServicesRecord(
+export async function syncRecordWithRunningServices(
   recorder: ServicesRecorder,
   recorded: Readonly<Record<string, RecordedService>>,
   running: Readonly<Record<string, ServiceDescription>>,

@@ -13,7 +13,7 @@ import type {
 } from '../../activities/service/rollout-handlers.ts';
 /* oxlint-enable no-unused-vars */
 import type { PlannedStep } from '../../domain/plan.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { placementNodesText } from '../../domain/services/plan/placement.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts';
@@ -26,7 +26,7 @@ const inMove = (step: string, move: number | undefined) => (move === undefined ?
 const generationStep = (service: string, generation: number) => `services/${service}/g${generation}`;
 
 /** Builds the step that allows a service on its planned nodes, if they changed. See {@link servicePlacementHandler}. */
-export const placementSteps = ({
+export const servicePlacementSteps = ({
   zone,
   service,
   placement,
@@ -52,7 +52,7 @@ export const placementSteps = ({
  *
  * @param kept how many old instances must be registered before a rollback removes the new ones
  */
-export function newGenerationSteps(plan: RollPlan, kept: number): PlannedStep[] {
+export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): PlannedStep[] {
   const { service, object, next, budget, definition, definedAs, drainSeconds } = plan;
   const { generation, version, first, count } = next;
   const name = `${plan.zone}-${service}`;
@@ -66,12 +66,12 @@ export function newGenerationSteps(plan: RollPlan, kept: number): PlannedStep[] 
       plan: { service, minAvailable: budget.during },
       undoneLast: true,
     },
-    ...placementSteps(plan),
+    ...servicePlacementSteps(plan),
     {
       step: generationStep(service, generation),
       kind: 'service-generation',
       name,
-      summary: `preparing ${instancesText(service, next)}`,
+      summary: `preparing ${formatServiceInstanceRange(service, next)}`,
       plan: {
         service,
         generation,
@@ -140,7 +140,7 @@ export const deregistrationSteps = (
     step: inMove(`${generationStep(service, generation)}/withdrawal`, move),
     kind: 'service-withdrawal',
     name: `${zone}-${service}`,
-    summary: `deregistering ${instancesText(service, { first, count })}`,
+    summary: `deregistering ${formatServiceInstanceRange(service, { first, count })}`,
     plan: { service, generation, first, count, keep, announced },
   }));
 
@@ -154,7 +154,7 @@ export const stopInstancesSteps = (
     step: inMove(`${generationStep(service, generation)}/stop`, move),
     kind: 'service-shrink',
     name: `${zone}-${service}`,
-    summary: `stopping ${instancesText(service, { first, count })}`,
+    summary: `stopping ${formatServiceInstanceRange(service, { first, count })}`,
     plan: { service, generation, first, count, up },
   }));
 
@@ -172,12 +172,12 @@ export const addInstancesStep = (
   step: inMove(`${generationStep(service, generation)}/growth`, move),
   kind: 'service-growth',
   name: `${zone}-${service}`,
-  summary: `preparing ${instancesText(service, { first, count })}`,
+  summary: `preparing ${formatServiceInstanceRange(service, { first, count })}`,
   plan: { service, generation, first, count, keep, drainSeconds: spec.drain_seconds },
 });
 
 /** Builds the step that updates the service definition. See {@link serviceDefinitionHandler}. */
-export const updateDefinitionStep = (adjustment: InPlaceServiceChange): PlannedStep => ({
+export const serviceDefinitionUpdateStep = (adjustment: InPlaceServiceChange): PlannedStep => ({
   ...definitionStep(`${adjustment.zone}-${adjustment.service}`, adjustment),
   summary: `updating the service definition of ${adjustment.service}`,
 });

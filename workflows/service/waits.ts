@@ -1,8 +1,8 @@
-import type { InstanceRange } from '../../activities/service/instances.ts';
+import type { ServiceInstanceRange } from '../../activities/service/instances.ts';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { RegistrationWaitResult, RouterWaitResult } from '../../activities/service/routing-queries.ts';
 import { DAY } from '../../domain/durations.ts';
-import { instancesText } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
@@ -59,13 +59,13 @@ async function retryWhileFrozen<T extends { readonly frozenSince?: string | unde
 }
 
 /** Waits until `atLeast` of the instances are registered and known to every router. */
-export function waitUntilRegistered(
+export function waitUntilInstancesRegistered(
   operation: Operation,
   target: ServiceWaitParams,
-  instances: InstanceRange,
+  instances: ServiceInstanceRange,
   atLeast: number,
 ): Promise<RegistrationWaitResult> {
-  const what = `${instancesText(instances.service, instances)} to be registered and known to every HAProxy router`;
+  const what = `${formatServiceInstanceRange(instances.service, instances)} to be registered and known to every HAProxy router`;
   const args = { ...instances, atLeast };
   return retryWhileFrozen(operation, target, () =>
     operation.waitFor['service.announced'](args, serviceWaitOptions(target, what)),
@@ -73,7 +73,7 @@ export function waitUntilRegistered(
 }
 
 /** Waits until every router has loaded the service definition. */
-export function waitUntilDefinitionLoaded(
+export function waitUntilRoutersLoadDefinition(
   operation: Operation,
   target: ServiceWaitParams,
 ): Promise<RouterWaitResult> {
@@ -89,14 +89,14 @@ export function waitUntilDefinitionLoaded(
  *
  * @returns the routers whose connections were still open at the drain timeout
  */
-export async function waitUntilDrained(
+export async function waitUntilInstancesDrained(
   operation: Operation,
   target: ServiceWaitParams,
   going: readonly Generation[],
   drainSeconds: number,
 ): Promise<readonly string[]> {
   const { service } = target;
-  const text = going.map((one) => instancesText(service, one)).join(', ');
+  const text = going.map((one) => formatServiceInstanceRange(service, one)).join(', ');
   const { cut } = await retryWhileFrozen(operation, target, () =>
     operation.waitFor['service.drained'](
       { service, going: going.map(({ first, count }) => ({ first, count })), drainSeconds },

@@ -8,8 +8,8 @@
  * No step has an undo.
  */
 import { operations } from '../../domain/operations.ts';
-import { TAG_LISTABLE_KINDS } from '../../domain/zone/operations/adopt.ts';
-import { approve } from '../runtime/approval.ts';
+import { RESOURCE_KINDS_LISTABLE_BY_TAG } from '../../domain/zone/operations/adopt.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 export interface AdoptZoneResult {
@@ -30,9 +30,9 @@ export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
       { zone, environment, remove },
       `reading the state of ${zone}`,
     );
-    await approve(operation, found.hash, `adopt ${zone}`);
+    await obtainPlanApproval(operation, found.hash, `adopt ${zone}`);
     const strays = remove ? found.strays.map(({ id }) => id) : [];
-    const sweep = { scope: { zone, environment }, kinds: [...TAG_LISTABLE_KINDS], only: strays };
+    const sweep = { scope: { zone, environment }, kinds: [...RESOURCE_KINDS_LISTABLE_BY_TAG], only: strays };
     const left =
       strays.length === 0
         ? []

@@ -18,20 +18,24 @@ import { dependenciesOf, requireOutput, type PlannedStep, type StepOutputs } fro
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
-import type { DelegationGate, HealthGate, ZonePlan } from '../../domain/zone/operations/create.ts';
+import type {
+  DnsDelegationCheck,
+  FinalZoneHealthCheck,
+  ZonePlan,
+} from '../../domain/zone/operations/create.ts';
 import {
-  MAX_INITIAL_WORKERS,
-  needsWorkerBatches,
-  WORKER_BATCH_SIZE,
-  type RemainingWorkerBatches,
+  MAX_INITIAL_WORKER_NODES,
+  needsWorkerNodeBatches,
+  WORKER_NODE_BATCH_SIZE,
+  type RemainingWorkerNodeBatches,
 } from '../../domain/zone/operations/waves.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { makePlanOutline, readPlanItem, makePlan } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { continueAsNewIfLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
+import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { MAX_EVENTS_BEFORE_JOIN_BATCH, joinWorkerBatch } from '../manifest/joins.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
 import { createManifestWriter } from '../manifest/manifest.ts';
 
 export interface CreateZoneResult {
@@ -62,26 +66,30 @@ export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
     const { result, hash, waves, done, uses } = active;
     const place = { zone: result.zone, bucket: input.facts.bucket };
     for (let at = done; at < waves; at++) {
-      const workers = `${MAX_INITIAL_WORKERS + at * WORKER_BATCH_SIZE} workers ("zonewright zone update" adds the others)`;
+      const workers = `${MAX_INITIAL_WORKER_NODES + at * WORKER_NODE_BATCH_SIZE} workers ("zonewright zone update" adds the others)`;
       const stays = `${place.zone} is active with ${workers}`;
       if (at === 0) operation.commit(stays);
       collapseFinishedSteps(operation, stays);
-      await continueAsNewIfLong(operation, { active: { ...active, done: at } }, MAX_EVENTS_BEFORE_JOIN_BATCH);
+      await continueAsNewIfHistoryIsLong(
+        operation,
+        { active: { ...active, done: at } },
+        MAX_HISTORY_EVENTS_BEFORE_JOIN,
+      );
       const wave = await readPlanItem(operation, 'CreateZone', 'waves', at);
-      await joinWorkerBatch(operation, place, { ...wave, hash }, new Map(Object.entries(uses)));
+      await joinWorkerNodeBatch(operation, place, { ...wave, hash }, new Map(Object.entries(uses)));
     }
     return result;
   });
 
 async function createActiveZone(operation: Operation, input: Input): Promise<Checkpoint> {
-  const plan: ZonePlan & { readonly later?: RemainingWorkerBatches } = needsWorkerBatches(input.spec)
-    ? await makePlanOutline(operation, 'CreateZone', input)
+  const plan: ZonePlan & { readonly later?: RemainingWorkerNodeBatches } = needsWorkerNodeBatches(input.spec)
+    ? await storePlanAndReturnSummary(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
   const { zone, domain, hash, later = { waves: 0, needs: [] } } = plan;
   // Check first, so that the user is not asked to approve a plan that cannot run.
   await refuseOtherAccount(operation, plan);
   if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
-  await approve(operation, hash, `create zone ${domain}`);
+  await obtainPlanApproval(operation, hash, `create zone ${domain}`);
   const manifest = createManifestWriter(operation, input);
   await manifest.open();
   const { ground, machines } = splitStepsAtFirstInstance(plan.steps);
@@ -161,7 +169,7 @@ const publicAddresses = ({ gates }: ZonePlan, refs: StepOutputs): string[] =>
 
 /** Waits until public DNS returns the zone's name servers. That can take days if the records are added by hand. */
 async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: StepOutputs): Promise<void> {
-  for (const gate of plan.gates.filter((one): one is DelegationGate => one.gate === 'delegation')) {
+  for (const gate of plan.gates.filter((one): one is DnsDelegationCheck => one.gate === 'delegation')) {
     const nameServers = requireOutput(refs, gate.nameServersOf, 'nameServers');
     await operation.waitFor['dns.delegated'](
       { domain: gate.domain, nameServers },
@@ -185,7 +193,7 @@ async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Ste
  */
 async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: StepOutputs) {
   const { zone, hash, gates } = plan;
-  const gate = gates.find((one): one is HealthGate => one.gate === 'health');
+  const gate = gates.find((one): one is FinalZoneHealthCheck => one.gate === 'health');
   const members = gate?.etcdEndpoints.length ?? 1;
   const nodes = (gate?.nodes ?? []).map((step) => {
     const instanceId = requireOutput(refs, step);

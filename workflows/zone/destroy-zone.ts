@@ -10,18 +10,18 @@ import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { machineStorePrefixes, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
+import { storePrefixesWrittenByMachines, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { undoEntryFor } from '../manifest/resources.ts';
-import { readClusterResources } from '../runtime/cluster-resources.ts';
+import { undoEntryForManifestResource } from '../manifest/resources.ts';
+import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { continueAsNewIfLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
-import { sweepForLeftovers, runUndos } from '../runtime/undo.ts';
+import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
+import { sweepForLeftoverResources, runUndos } from '../runtime/undo.ts';
 
 export interface DestroyZoneResult {
   readonly zone: string;
@@ -45,7 +45,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
       const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
       if (next.length === 0) break;
       await deleteResources(operation, found, next);
-      const prefixes = machineStorePrefixes(zone, next);
+      const prefixes = storePrefixesWrittenByMachines(zone, next);
       if (prefixes.length > 0)
         await operation.mutate['store.purge'](
           { zone, prefixes },
@@ -55,9 +55,9 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
       const summary = `writing the manifest (${steps.length} removed)`;
       await operation.mutate['manifest.forget']({ ...change(), steps }, summary);
       collapseFinishedSteps(operation, `the destruction of ${found.domain} has begun`);
-      await continueAsNewIfLong(operation, found);
+      await continueAsNewIfHistoryIsLong(operation, found);
     }
-    const left = await sweepForLeftovers(
+    const left = await sweepForLeftoverResources(
       { zone, environment: found.environment },
       { kept: new Set(found.kept), undos: [] },
       operation,
@@ -76,7 +76,7 @@ async function begin(
 ): Promise<Found> {
   const { bucket, key } = change();
   const found = await operation.read['manifest.summary']({ bucket, key }, 'reading the manifest');
-  await approve(operation, found.destroyHash, `destroy zone ${found.domain}`);
+  await obtainPlanApproval(operation, found.destroyHash, `destroy zone ${found.domain}`);
   // Not cancellable, so that the undo below is registered exactly when this write has happened.
   await operation.mutateNonCancellable['manifest.hold'](
     { ...change(), state: 'destroying' },
@@ -101,7 +101,7 @@ async function deleteClusterResources(
   { zone, domain }: Found,
 ): Promise<string | undefined> {
   // A cluster that does not respond does not block the destruction.
-  const { volumes = 0, loadBalancers = 0, kept } = (await readClusterResources(zone)) ?? {};
+  const { volumes = 0, loadBalancers = 0, kept } = (await readAwsResourcesCreatedByCluster(zone)) ?? {};
   if (volumes + loadBalancers === 0) return undefined;
   await operation.waitIfPaused();
   commitDestruction(operation, domain);
@@ -141,7 +141,7 @@ async function deleteResources(
   { zone, domain }: Found,
   steps: readonly DestroyStep[],
 ): Promise<void> {
-  const entries = steps.map((part) => undoEntryFor(part, 0, zone));
+  const entries = steps.map((part) => undoEntryForManifestResource(part, 0, zone));
   await operation.waitIfPaused();
   commitDestruction(operation, domain);
   const stuck = await runUndos(entries, operation);

@@ -5,11 +5,11 @@
 import { accessRequestSchema, type UserAccessCertificates } from '../../domain/access.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { scheduleWithoutLease } from '../runtime/activities.ts';
+import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 
 export async function grantAccess(raw: unknown): Promise<UserAccessCertificates> {
   const request = parse(accessRequestSchema, raw, 'the input of LetIn');
-  return scheduleWithoutLease['access.grant'](request, {
+  return scheduleActivityWithoutLockLease['access.grant'](request, {
     taskQueue: TASK_QUEUES.pki,
     startToCloseTimeout: '15 seconds',
     scheduleToCloseTimeout: '18 seconds',

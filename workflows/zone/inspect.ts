@@ -9,7 +9,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { ClusterState, ClusterStateOptions } from '../../domain/cluster.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { scheduleRead } from '../runtime/activities.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
 
@@ -31,7 +31,7 @@ const shortTimeouts = (summary: string, moreMs = 0) => ({
 /** Describes a node and its pods, for the plan of its removal. */
 export async function inspectNode(raw: unknown) {
   const { zone, ...node } = parse(nodeInput, raw, 'the input of LookAtNode');
-  return scheduleRead['node.look'](node, shortTimeouts(`describing ${node.node}`), zone);
+  return scheduleReadOnlyActivity['node.look'](node, shortTimeouts(`describing ${node.node}`), zone);
 }
 
 const lostInput = zoneInput.extend({ environment: z.string().min(1) });
@@ -39,7 +39,7 @@ const lostInput = zoneInput.extend({ environment: z.string().min(1) });
 /** Lists the resources tagged for a zone, for the plan of a wipe. */
 export async function inspectZoneForWipe(raw: unknown) {
   const lost = parse(lostInput, raw, 'the input of LookAtLostZone');
-  return scheduleRead['zone.lost'](lost, {
+  return scheduleReadOnlyActivity['zone.lost'](lost, {
     ...SHORT_ACTIVITY_OPTIONS,
     summary: `listing the resources tagged for ${lost.zone}`,
   });
@@ -50,7 +50,7 @@ const foundInput = lostInput.extend({ remove: z.boolean() });
 /** Reads a zone's state from the zone store and AWS, to plan its adoption after Temporal's state was lost. */
 export async function inspectZoneForAdoption(raw: unknown) {
   const found = parse(foundInput, raw, 'the input of LookAtFoundZone');
-  return scheduleRead['zone.found'](found, {
+  return scheduleReadOnlyActivity['zone.found'](found, {
     ...SHORT_ACTIVITY_OPTIONS,
     summary: `reading the state of ${found.zone}`,
   });
@@ -59,13 +59,17 @@ export async function inspectZoneForAdoption(raw: unknown) {
 /** Describes service discovery: the routed instances, each router's loaded revision, and any entries that were skipped. */
 export async function inspectDiscovery(raw: unknown) {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtDiscovery');
-  return scheduleRead['discovery.look']({}, shortTimeouts('describing service discovery'), zone);
+  return scheduleReadOnlyActivity['discovery.look']({}, shortTimeouts('describing service discovery'), zone);
 }
 
 /** Describes each instance of a service. */
 export async function inspectService(raw: unknown) {
   const { zone, service } = parse(serviceInput, raw, 'the input of LookAtService');
-  return scheduleRead['service.instances']({ service }, shortTimeouts(`describing ${service}`), zone);
+  return scheduleReadOnlyActivity['service.instances'](
+    { service },
+    shortTimeouts(`describing ${service}`),
+    zone,
+  );
 }
 
 /** Describes the state of a zone's cluster. */
@@ -80,7 +84,7 @@ const healthInput = zoneInput.extend({
 /** Runs once the health checks that the ZoneWatch workflow runs continuously. */
 export async function inspectZoneHealth(raw: unknown) {
   const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
-  return scheduleRead['cluster.watch'](
+  return scheduleReadOnlyActivity['cluster.watch'](
     { directors, limitMs: 0 },
     shortTimeouts(`checking the health of ${zone}`, machines * HEALTH_CHECK_MS_PER_MACHINE),
     zone,
@@ -90,7 +94,7 @@ export async function inspectZoneHealth(raw: unknown) {
 /** Lists the AWS resources that the cluster's controllers created, for a plan that destroys the zone. */
 export async function inspectClusterAwsResources(raw: unknown): Promise<ClusterResources> {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtClusterMade');
-  return scheduleRead['cluster.made'](
+  return scheduleReadOnlyActivity['cluster.made'](
     {},
     shortTimeouts(`listing the AWS resources created by the cluster of ${zone}`),
     zone,
@@ -103,17 +107,20 @@ export async function inspectClusterAwsResources(raw: unknown): Promise<ClusterR
 export async function checkCluster(zone: string, wanted: ClusterStateOptions = {}): Promise<ClusterState> {
   const once = (what: string) => ({ ...shortTimeouts(`checking ${what}`), ...ONCE });
   const [etcd, api, routing] = await Promise.all([
-    orReason('etcd', scheduleRead['etcd.answers']({}, once('etcd'), zone)),
-    orReason('the API server', scheduleRead['apiserver.ready']({}, once('the API server'), zone)),
-    orReason('routing', scheduleRead['discovery.look']({ onlyIll: true }, once('routing'), zone)),
+    orReason('etcd', scheduleReadOnlyActivity['etcd.answers']({}, once('etcd'), zone)),
+    orReason('the API server', scheduleReadOnlyActivity['apiserver.ready']({}, once('the API server'), zone)),
+    orReason('routing', scheduleReadOnlyActivity['discovery.look']({ onlyIll: true }, once('routing'), zone)),
   ]);
   const problems = [etcd, api, routing].flatMap(({ reason }) => reason ?? []);
   if (routing.found !== undefined) problems.push(...routingProblems(routing.found));
   // Without the API server, the remaining checks would only repeat its error.
   if (api.found === undefined) return { nodesUnseen: api.reason ?? '', problems };
   const [components, nodes] = await Promise.all([
-    orReason('the control plane', scheduleRead['components.ready']({}, once('the control plane'), zone)),
-    orReason('the nodes', scheduleRead['nodes.look'](wanted, once('the nodes'), zone)),
+    orReason(
+      'the control plane',
+      scheduleReadOnlyActivity['components.ready']({}, once('the control plane'), zone),
+    ),
+    orReason('the nodes', scheduleReadOnlyActivity['nodes.look'](wanted, once('the nodes'), zone)),
   ]);
   problems.push(...[components, nodes].flatMap(({ reason }) => reason ?? []));
   const seen = nodes.found === undefined ? { nodesUnseen: nodes.reason ?? '' } : { nodes: nodes.found };
@@ -124,7 +131,7 @@ export async function checkCluster(zone: string, wanted: ClusterStateOptions = {
 export async function checkObjectReadiness(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
   if (objects.length === 0) return [];
   const what = 'initial resources';
-  const check = scheduleRead['objects.ready'](
+  const check = scheduleReadOnlyActivity['objects.ready'](
     { objects },
     { ...shortTimeouts(`checking ${what}`), ...ONCE },
     zone,

@@ -9,7 +9,7 @@
  * 5. Install cluster DNS through a new border.
  */
 import { operations } from '../../domain/operations.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -31,7 +31,7 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
   runOperation(operations.MigrateZone, raw, async (operation, input) => {
     const { zone, imageId, temporal, schedules } = input;
     const plan = await makePlan(operation, 'MigrateZone', input);
-    await approve(operation, plan.hash, `migrate ${plan.domain}`);
+    await obtainPlanApproval(operation, plan.hash, `migrate ${plan.domain}`);
     const manifest = createManifestEditor(operation, input, plan.authorities);
     await manifest.hold();
     await applyPlan(operation, plan.authorities, { ledger: manifest });

@@ -18,7 +18,7 @@ import {
   type PromotePlan,
 } from '../../domain/zone/operations/promote.ts';
 import { healthCheckSteps, type Route53HealthCheck } from '../../domain/zone/dns/weights.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -38,7 +38,7 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
   runOperation(operations.PromoteZone, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'PromoteZone', input);
     const { zone, from, to, share, checks = [], environment } = plan;
-    await approve(operation, plan.hash, promotionText(plan).replace('routing', 'route'));
+    await obtainPlanApproval(operation, plan.hash, promotionText(plan).replace('routing', 'route'));
     const noteOf = (where: Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion'>) => ({
       bucket: input.bucket,
       operation: operation.id,

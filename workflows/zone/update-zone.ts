@@ -8,15 +8,19 @@
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
-import type { UpdateOutline } from '../../domain/zone/operations/update.ts';
-import { WORKER_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
-import { approve } from '../runtime/approval.ts';
+import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
+import { WORKER_NODE_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
-import { makePlanOutline, readPlanItem } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { continueAsNewIfLong, isHistoryLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
-import { MAX_EVENTS_BEFORE_JOIN_BATCH, joinWorkerBatch } from '../manifest/joins.ts';
+import {
+  continueAsNewIfHistoryIsLong,
+  isHistoryLong,
+  collapseFinishedSteps,
+} from '../runtime/continue-as-new.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
 import { updateResource, createManifestEditor } from '../manifest/manifest.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
@@ -33,7 +37,7 @@ type Input = InputOf<'UpdateZone'>;
 
 /** Progress through the plan, carried across continue-as-new. Each machine change is independent of the others. */
 interface Checkpoint {
-  readonly outline: UpdateOutline;
+  readonly outline: ZoneUpdatePlanSummary;
   readonly done: number;
   /** Number of nodes relabelled so far. Present only until the in-place changes are finished. */
   readonly labelled?: number;
@@ -49,10 +53,10 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
       const waveSize = waveAt(outline, at);
       if (at > done || waveSize > 1) {
         collapseFinishedSteps(operation, `${at} of ${moves.length} machines match the zone file`);
-        await continueAsNewIfLong(
+        await continueAsNewIfHistoryIsLong(
           operation,
           { outline, done: at } satisfies Checkpoint,
-          waveSize > 1 ? MAX_EVENTS_BEFORE_JOIN_BATCH : undefined,
+          waveSize > 1 ? MAX_HISTORY_EVENTS_BEFORE_JOIN : undefined,
         );
       }
       await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
@@ -66,8 +70,8 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   });
 
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
-  const outline = await makePlanOutline(operation, 'UpdateZone', input);
-  await approve(operation, outline.hash, `update ${outline.domain} to match its zone file`);
+  const outline = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
+  await obtainPlanApproval(operation, outline.hash, `update ${outline.domain} to match its zone file`);
   const { zone, bucket } = input;
   if (outline.backsUp) {
     const id = `backup-${zone}-before-update`;
@@ -88,7 +92,7 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
 async function changeInPlace(
   operation: Operation,
   input: Input,
-  outline: UpdateOutline,
+  outline: ZoneUpdatePlanSummary,
   labelled: number,
 ): Promise<void> {
   const { zone, environment } = input;
@@ -97,7 +101,7 @@ async function changeInPlace(
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
     if (at > labelled && isHistoryLong())
-      await continueAsNewIfLong(operation, { outline, done: 0, labelled: at } satisfies Checkpoint);
+      await continueAsNewIfHistoryIsLong(operation, { outline, done: 0, labelled: at } satisfies Checkpoint);
     await relabelNode(operation, manifest, await readPlanItem(operation, 'UpdateZone', 'labels', at));
   }
   if (tags !== undefined)
@@ -124,13 +128,13 @@ async function changeInPlace(
 }
 
 /** Returns how many machine changes, starting at index `at`, run concurrently. Only added workers are batched. */
-const waveAt = ({ adds }: UpdateOutline, at: number): number =>
-  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WORKER_BATCH_SIZE, adds.to - at) : 1;
+const waveAt = ({ adds }: ZoneUpdatePlanSummary, at: number): number =>
+  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WORKER_NODE_BATCH_SIZE, adds.to - at) : 1;
 
 async function runWave(
   operation: Operation,
   input: Input,
-  { hash }: UpdateOutline,
+  { hash }: ZoneUpdatePlanSummary,
   from: number,
   count: number,
 ) {
@@ -140,7 +144,7 @@ async function runWave(
   const joins = (await Promise.all(read)).flatMap(({ join = [] }) => join);
   const [machines, steps] = [joins.map(({ machine }) => machine), joins.flatMap((join) => join.steps)];
   const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
-  await joinWorkerBatch(operation, input, { machines, steps, hash }, refs);
+  await joinWorkerNodeBatch(operation, input, { machines, steps, hash }, refs);
 }
 
 /** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */

@@ -17,15 +17,15 @@ import type { UpgradePlan } from '../../domain/upgrade.ts';
 import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { uncheckedRecordsText, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import { approve, planQuestionKey } from '../runtime/approval.ts';
-import { readClusterResources } from '../runtime/cluster-resources.ts';
+import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { obtainPlanApproval, hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
+import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runChildOperation, registerChildUndo } from '../runtime/child-operations.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { declinedFailure } from '../runtime/questions.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
+import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { checkCluster, checkObjectReadiness } from './inspect.ts';
 
 export interface UpgradeZoneResult {
@@ -53,7 +53,9 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
     const { plan, soakUntil } = checkpoint;
     const { zone, to, names } = plan;
     const next = { zone: to, facts: input.facts };
-    await checkHealthUntil(operation, next, soakUntil, () => continueAsNewIfLong(operation, checkpoint));
+    await checkHealthUntil(operation, next, soakUntil, () =>
+      continueAsNewIfHistoryIsLong(operation, checkpoint),
+    );
     const destroyed = await confirmDestruction(operation, input, plan);
     // Check again, because the user may have taken days to answer.
     if (destroyed && patched(RECHECKS)) await checkHealthUntil(operation, next, 0);
@@ -72,8 +74,8 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs } = input;
   const plan = await makePlan(operation, 'UpgradeZone', input);
   const { to, creation } = plan;
-  if (!input.loseVolumes) assertVolumesRecreatable(zone, await readClusterResources(zone));
-  await approve(operation, plan.hash, `replace ${zone} by ${plan.domain}`);
+  if (!input.loseVolumes) assertVolumesRecreatable(zone, await readAwsResourcesCreatedByCluster(zone));
+  await obtainPlanApproval(operation, plan.hash, `replace ${zone} by ${plan.domain}`);
   const create: ChildOperation = {
     type: 'CreateZone',
     id: `create-${to}`,
@@ -148,7 +150,7 @@ async function confirmDestruction(
   plan: UpgradePlan,
 ): Promise<boolean> {
   const { zone, to, hash } = plan;
-  const clusterResources = await readClusterResources(zone);
+  const clusterResources = await readAwsResourcesCreatedByCluster(zone);
   const lost =
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
   const checkNames = async (): Promise<LiveDnsRecords> =>
@@ -157,12 +159,12 @@ async function confirmDestruction(
       : { names: [] };
   for (let round = 1, led = await checkNames(); ; round++) {
     const choice = await operation.ask({
-      id: `destroy-${planQuestionKey(hash)}${round === 1 ? '' : `-${round}`}`,
+      id: `destroy-${hashPlanAndRunForQuestionId(hash)}${round === 1 ? '' : `-${round}`}`,
       text: questionText(plan, led, lost),
       choices: ['approve', 'keep', 'roll-back'],
       default: 'keep',
     });
-    if (choice === 'roll-back') throw declinedFailure(`Replacing ${zone} with ${to} was declined`);
+    if (choice === 'roll-back') throw createDeclinedFailure(`Replacing ${zone} with ${to} was declined`);
     if (choice !== 'approve') return false;
     led = await checkNames();
     if (led.names.length === 0) return true;
@@ -174,7 +176,7 @@ function questionText(
   led: LiveDnsRecords,
   lost: string | undefined,
 ): string {
-  const unseen = uncheckedRecordsText(zone, led);
+  const unseen = uncheckedDnsRecordsWarning(zone, led);
   return [
     led.names.length === 0
       ? `${to} ${unseen === undefined ? 'serves and ' : ''}is healthy.`

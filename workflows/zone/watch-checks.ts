@@ -12,22 +12,22 @@ import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
   firstHealthProblem,
-  healthChangeKey,
+  zoneHealthFingerprint,
   HEALTH_CHECK_MS_PER_MACHINE,
   type ClusterHealth,
 } from '../../domain/zone/state/health.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
 import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
-import { scheduleRead } from '../runtime/activities.ts';
-import type { WatchState } from './watch-state.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import type { ZoneWatchState } from './watch-state.ts';
 
 /** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
-export const watchRetryDelayMs = (failures: number): number =>
+export const zoneWatchRetryDelayMs = (failures: number): number =>
   Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
 /** Maximum duration of each long poll. The cluster poll sends no heartbeats, so a dead border goes unnoticed this long. */
 const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
-type Place = Pick<WatchState, 'zone' | 'bucket'> & AutoReplaceApproval;
+type Place = Pick<ZoneWatchState, 'zone' | 'bucket'> & AutoReplaceApproval;
 
 /**
  * Returns an activity failure's reason as text, and rethrows cancellations and other errors. This lets the ZoneWatch
@@ -39,7 +39,7 @@ export function activityFailureReason(error: unknown): string {
 }
 
 export const pollMachineStates = (place: Place, known: readonly string[], limitMs: number) =>
-  scheduleRead['machines.watch'](
+  scheduleReadOnlyActivity['machines.watch'](
     { bucket: place.bucket, zone: place.zone, known, limitMs, approval: pickAutoReplaceApproval(place) },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
@@ -56,7 +56,7 @@ const pollFromBorder = (
   { directors = [], machines }: MachineStates,
   known: string | undefined,
 ) =>
-  scheduleRead['cluster.watch'](
+  scheduleReadOnlyActivity['cluster.watch'](
     { directors, known, limitMs: POLL_MS.cluster },
     {
       scheduleToStartTimeout: MINUTE,
@@ -93,7 +93,7 @@ export class ZoneMonitor {
     return typeof this.cluster === 'object' ? this.cluster : undefined;
   }
 
-  /** The zone's first health problem, if any. Rewording it would break replay: see `publishWatchStatusIfChanged`. */
+  /** The zone's first health problem, if any. Rewording it would break replay: see `publishZoneWatchStatusIfChanged`. */
   get unhealthy(): string | undefined {
     const { cluster } = this;
     return typeof cluster === 'string'
@@ -123,7 +123,7 @@ export class ZoneMonitor {
       [this.machines, this.#isNew] = [seen, true];
       failures = typeof seen === 'string' ? failures + 1 : 0;
       if (typeof seen === 'string')
-        await sleep(watchRetryDelayMs(failures), { summary: 'retry delay: cannot check the machines' });
+        await sleep(zoneWatchRetryDelayMs(failures), { summary: 'retry delay: cannot check the machines' });
       else if (!seen.active) return;
       else if (JSON.stringify(seen) !== JSON.stringify(before)) {
         // Restart the border's check, because it may have been running on the machine that went down.
@@ -168,10 +168,10 @@ export class ZoneMonitor {
       );
       [this.cluster, this.#isNew] = [health, true];
       if (typeof health === 'object') this.#noteSilent(health);
-      known = typeof health === 'string' ? undefined : healthChangeKey(health);
+      known = typeof health === 'string' ? undefined : zoneHealthFingerprint(health);
       failures = known === undefined ? failures + 1 : 0;
       if (known === undefined)
-        await sleep(watchRetryDelayMs(failures), {
+        await sleep(zoneWatchRetryDelayMs(failures), {
           summary: "retry delay: the zone's Temporal worker is not responding",
         });
     }

@@ -1,10 +1,10 @@
 /** The ZoneWatch workflow's state, and how it is published to the workflow memo and the Temporal UI. */
 import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { autoReplaceRulesSchema, type WatchStatus } from '../../domain/zone/operations/watch.ts';
+import { autoReplaceRulesSchema, type ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
 import { downMachineSchema, machineStateText } from '../../domain/zone/state/witnesses.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 
@@ -24,10 +24,10 @@ const watchInput = autoReplaceRulesSchema.extend({
   /** Time of the last drift check, in milliseconds since the epoch. */
   comparedAt: z.number().optional(),
 });
-export type WatchState = z.output<typeof watchInput>;
+export type ZoneWatchState = z.output<typeof watchInput>;
 
 /** Parses ZoneWatch's input. Throws an `ApplicationFailure` if it is invalid; other errors would be retried forever. */
-export function parseWatchState(raw: unknown): WatchState {
+export function parseZoneWatchState(raw: unknown): ZoneWatchState {
   try {
     return parse(watchInput, raw, 'the input of ZoneWatch');
   } catch (error) {
@@ -36,11 +36,11 @@ export function parseWatchState(raw: unknown): WatchState {
   }
 }
 
-export const buildWatchStatus = (
-  { approvedBy, afterMs, most, off, done, failed }: WatchState,
+export const buildZoneWatchStatus = (
+  { approvedBy, afterMs, most, off, done, failed }: ZoneWatchState,
   because: string | undefined,
   unhealthy?: string,
-): WatchStatus => ({
+): ZoneWatchStatus => ({
   approvedBy,
   afterMs,
   most,
@@ -51,7 +51,7 @@ export const buildWatchStatus = (
   ...(unhealthy === undefined ? {} : { unhealthy }),
 });
 
-export function publishWatchStatus(watched: WatchStatus): void {
+export function publishZoneWatchStatus(watched: ZoneWatchStatus): void {
   upsertMemo({ watch: watched });
   show(watched);
 }
@@ -62,17 +62,19 @@ export function publishWatchStatus(watched: WatchStatus): void {
  * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
  * replay of such a run, and needs `patched()`.
  */
-export function publishWatchStatusIfChanged(watched: WatchStatus): void {
+export function publishZoneWatchStatusIfChanged(watched: ZoneWatchStatus): void {
   if (JSON.stringify(workflowInfo().memo?.['watch']) === JSON.stringify(watched)) show(watched);
-  else publishWatchStatus(watched);
+  else publishZoneWatchStatus(watched);
 }
 
 /** Sets the Current Details in the Temporal UI. */
-function show({ off, failed, because, unhealthy }: WatchStatus): void {
+function show({ off, failed, because, unhealthy }: ZoneWatchStatus): void {
   const lines = off.map((one) => {
     const why = failed[one.instanceId];
     return `- ${one.machine} is ${machineStateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
   });
-  const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(displayText(note))] : []));
+  const notes = [because, unhealthy].flatMap((note) =>
+    note ? [escapeMarkdown(rewordForDisplay(note))] : [],
+  );
   setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are running');
 }

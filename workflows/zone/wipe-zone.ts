@@ -7,10 +7,10 @@
  */
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { approve } from '../runtime/approval.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { sweepForLeftovers } from '../runtime/undo.ts';
+import { sweepForLeftoverResources } from '../runtime/undo.ts';
 
 export interface WipeZoneResult {
   readonly zone: string;
@@ -21,7 +21,7 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
   runOperation(operations.WipeZone, raw, async (operation, { zone, environment }) => {
     const lost = { zone, environment };
     const found = await operation.read['zone.lost'](lost, `listing the resources tagged for ${zone}`);
-    await approve(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
+    await obtainPlanApproval(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
     operation.commit(`the remaining resources of ${zone} are being deleted`);
     await operation.waitFor['zone.wiped'](lost, {
       what: `all resources tagged for ${zone} to be deleted`,
@@ -29,7 +29,11 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
       giveUpMs: HOUR,
       progressMs: 15 * MINUTE,
     });
-    const left = await sweepForLeftovers({ zone, environment }, { kept: new Set(), undos: [] }, operation);
+    const left = await sweepForLeftoverResources(
+      { zone, environment },
+      { kept: new Set(), undos: [] },
+      operation,
+    );
     if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
     operation.markZoneEnded();
     return { zone, removed: found.count };

@@ -19,7 +19,7 @@ import {
   TemporalFailure,
   upsertSearchAttributes,
 } from '@temporalio/workflow';
-import { displayText } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/display-text.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
@@ -28,7 +28,7 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { canListNodes } from '../../domain/zone/state/health.ts';
 import {
   decideReplacement,
-  trackDownMachines,
+  mergeDownMachineObservations,
   type ReplacementDecision,
 } from '../../domain/zone/operations/watch.ts';
 import {
@@ -40,20 +40,25 @@ import {
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
-import { pollMachineStates, activityFailureReason, ZoneMonitor, watchRetryDelayMs } from './watch-checks.ts';
 import {
-  parseWatchState,
-  publishWatchStatus,
-  publishWatchStatusIfChanged,
-  buildWatchStatus,
-  type WatchState,
+  pollMachineStates,
+  activityFailureReason,
+  ZoneMonitor,
+  zoneWatchRetryDelayMs,
+} from './watch-checks.ts';
+import {
+  parseZoneWatchState,
+  publishZoneWatchStatus,
+  publishZoneWatchStatusIfChanged,
+  buildZoneWatchStatus,
+  type ZoneWatchState,
 } from './watch-state.ts';
 
 /** History length, in events, at which ZoneWatch continues as new. It is reached after about five hours. */
 const MAX_EVENTS = 400;
 
 export const zoneWatch = async (raw: unknown): Promise<void> => {
-  const first = parseWatchState(raw);
+  const first = parseZoneWatchState(raw);
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [first.zone] });
   const last = await (patched('two-witnesses') ? watch(first) : watchByEc2Alone(first));
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
@@ -63,14 +68,16 @@ export const zoneWatch = async (raw: unknown): Promise<void> => {
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
 /** Monitors the zone for one run. Returns the input of the next run, or `undefined` once the zone is destroyed. */
-async function watch(state: WatchState): Promise<WatchState | undefined> {
+async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined> {
   const monitor = new ZoneMonitor(state);
   for (let judged: ReplacementDecision = {}; !isHistoryLong(MAX_EVENTS);) {
     await monitor.next(judged.againMs);
     const { machines: seen, cluster } = monitor;
     if (typeof seen !== 'object') {
       judged = {};
-      publishWatchStatusIfChanged(buildWatchStatus(state, `its machines cannot be looked at: ${seen}`));
+      publishZoneWatchStatusIfChanged(
+        buildZoneWatchStatus(state, `its machines cannot be looked at: ${seen}`),
+      );
       continue;
     }
     if (isZoneGone(state, seen)) return undefined;
@@ -80,25 +87,25 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
     state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
     const isBlind = !health || !canListNodes(health);
     judged = decideReplacement(state, { ...seen, off: state.off, isBlind }, state, Date.now());
-    publishWatchStatusIfChanged(buildWatchStatus(state, judged.because, monitor.unhealthy));
+    publishZoneWatchStatusIfChanged(buildZoneWatchStatus(state, judged.because, monitor.unhealthy));
     // Results from before a replacement are stale afterwards, so the next run starts over.
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
     if (judged.ask !== undefined)
-      state = await requestApproval(state, judged.ask, displayText(judged.because ?? ''));
+      state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''));
     state = await checkDriftWhenDue(state);
   }
   return state;
 }
 
 /** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
-async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, off: DownMachine) {
+async function replaceWhileMonitoring(state: ZoneWatchState, monitor: ZoneMonitor, off: DownMachine) {
   if (!patched('looks-while-it-replaces')) {
     monitor.close();
     return (await replaceFailedMachine(state, off))(state);
   }
   // Poll EC2 again first: the last result might be an hour old, or come from a restored Temporal database.
   const now = await pollMachineStates(state, [], 0).catch(activityFailureReason);
-  if (typeof now === 'string') return sleep(watchRetryDelayMs(1)).then(() => state);
+  if (typeof now === 'string') return sleep(zoneWatchRetryDelayMs(1)).then(() => state);
   if (isZoneGone(state, now)) return undefined;
   let hasEnded = false;
   const replacing = replaceFailedMachine(state, off).finally(() => {
@@ -110,8 +117,8 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
     const { machines: seen, health } = monitor;
     if (typeof seen === 'object' && seen.active)
       state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
-    publishWatchStatusIfChanged(
-      buildWatchStatus(state, `${off.machine} is being replaced`, monitor.unhealthy),
+    publishZoneWatchStatusIfChanged(
+      buildZoneWatchStatus(state, `${off.machine} is being replaced`, monitor.unhealthy),
     );
   }
   monitor.close();
@@ -119,20 +126,20 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
 }
 
 /** Monitors through EC2 only, for runs that predate the border's check. Short polls make them continue as new soon. */
-async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefined> {
+async function watchByEc2Alone(state: ZoneWatchState): Promise<ZoneWatchState | undefined> {
   while (!isHistoryLong(MAX_EVENTS)) {
     const seen = await pollMachineStates(state, unhealthyInstanceKeys(state), 10_000).catch(
       activityFailureReason,
     );
     if (typeof seen === 'string') {
-      publishWatchStatus(buildWatchStatus(state, `its machines cannot be looked at: ${seen}`));
+      publishZoneWatchStatus(buildZoneWatchStatus(state, `its machines cannot be looked at: ${seen}`));
       await sleep('5 minutes', { summary: 'retry delay: cannot check the machines' });
       continue;
     }
     if (isZoneGone(state, seen)) return undefined;
     state = withObservation(state, seen);
     const judged = decideReplacement(state, { machines: seen.machines, off: state.off }, state, Date.now());
-    publishWatchStatus(buildWatchStatus(state, judged.because));
+    publishZoneWatchStatus(buildZoneWatchStatus(state, judged.because));
     if (judged.replace === undefined) continue;
     state = (await replaceFailedMachine(state, judged.replace))(state);
     if (judged.replace.instanceId in state.failed) await sleep('1 minute');
@@ -140,12 +147,12 @@ async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefine
   return state;
 }
 
-const isZoneGone = ({ createdAt }: WatchState, seen: MachineStates): boolean =>
+const isZoneGone = ({ createdAt }: ZoneWatchState, seen: MachineStates): boolean =>
   !seen.active || seen.createdAt !== (createdAt ?? seen.createdAt);
 
 /** Updates the state with new machine states. Forgets failed replacements and approval requests of recovered machines. */
-function withObservation(state: WatchState, seen: MachineStates): WatchState {
-  const off = trackDownMachines(state.off, seen, new Date().toISOString());
+function withObservation(state: ZoneWatchState, seen: MachineStates): ZoneWatchState {
+  const off = mergeDownMachineObservations(state.off, seen, new Date().toISOString());
   const isOff = (id: string | undefined) => off.some(({ instanceId }) => instanceId === id);
   const failed = Object.fromEntries(Object.entries(state.failed).filter(([id]) => isOff(id)));
   return {
@@ -162,7 +169,7 @@ const parentClosePolicy = ParentClosePolicy.ABANDON;
 
 /** Builds the child workflow options for NodeReplace. `doubt` says why it needs a user's approval, if it does. */
 function replacement(
-  { zone, environment, bucket, approvedBy }: WatchState,
+  { zone, environment, bucket, approvedBy }: ZoneWatchState,
   off: DownMachine,
   doubt?: string,
 ) {
@@ -187,10 +194,13 @@ function replacement(
 }
 
 /** Applies the outcome of a machine replacement to ZoneWatch's state, which might have changed during the replacement. */
-export type ReplacementOutcome = (state: WatchState) => WatchState;
+export type ReplacementOutcome = (state: ZoneWatchState) => ZoneWatchState;
 
 /** Runs NodeReplace for a failed machine. A failure is recorded and not retried, since each retry would add a machine. */
-export async function replaceFailedMachine(state: WatchState, off: DownMachine): Promise<ReplacementOutcome> {
+export async function replaceFailedMachine(
+  state: ZoneWatchState,
+  off: DownMachine,
+): Promise<ReplacementOutcome> {
   // A failed replacement counts toward the limit too, since it may have left an extra machine.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
   try {
@@ -212,14 +222,18 @@ export async function replaceFailedMachine(state: WatchState, off: DownMachine):
  * Starts a NodeReplace that waits for a user's approval, at most once per instance. A failure to start it is ignored,
  * because a replacement with the same workflow id might already be running.
  */
-async function requestApproval(state: WatchState, off: DownMachine, doubt: string): Promise<WatchState> {
+async function requestApproval(
+  state: ZoneWatchState,
+  off: DownMachine,
+  doubt: string,
+): Promise<ZoneWatchState> {
   if (state.asked === off.instanceId) return state;
   await startChild('NodeReplace', replacement(state, off, doubt)).catch(activityFailureReason);
   return { ...state, asked: off.instanceId };
 }
 
 /** Starts a drift check once a day. Drift fails that operation, which triggers a notification. */
-async function checkDriftWhenDue(state: WatchState): Promise<WatchState> {
+async function checkDriftWhenDue(state: ZoneWatchState): Promise<ZoneWatchState> {
   const { zone, environment, bucket, comparedAt = Date.now() } = state;
   if (Date.now() - comparedAt < DAY) return { ...state, comparedAt };
   const input: StartInput<'CheckDrift'> = {

@@ -7,13 +7,13 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
 import type { Agent } from 'node:http';
 import { withMutationCheck, type SdkClient } from './mutation-check.ts';
-import { withNotFoundErrors } from './gone-resources.ts';
+import { withEc2NotFoundTranslation } from './gone-resources.ts';
 import { withRequestListeners, type RequestListener } from './request-metrics.ts';
 import { withRateLimit } from './rate-limiter.ts';
 import { withRequestRecording } from './recording.ts';
 
 /** AWS clients, created once per Temporal worker. Resource handlers pick what they use: `Pick<Clients, 'ec2'>`. */
-export interface Clients {
+export interface WorkerAwsClients {
   readonly ec2: EC2Client;
   readonly elb: ElasticLoadBalancingV2Client;
   readonly iam: IAMClient;
@@ -44,7 +44,7 @@ export function createAwsClients({
   requestTimeoutMs,
   listeners = [],
   ...options
-}: ConnectionOptions): Clients {
+}: ConnectionOptions): WorkerAwsClients {
   // The middleware that is added last runs last before a request is sent.
   const withMiddleware = <C extends SdkClient>(client: C): C =>
     withRequestListeners(withMutationCheck(withRequestRecording(client)), listeners);
@@ -59,7 +59,10 @@ export function createAwsClients({
     },
   };
   return {
-    ec2: withRateLimit(withMiddleware(withNotFoundErrors(new EC2Client(config))), (request) => request),
+    ec2: withRateLimit(
+      withMiddleware(withEc2NotFoundTranslation(new EC2Client(config))),
+      (request) => request,
+    ),
     elb: withRateLimit(withMiddleware(new ElasticLoadBalancingV2Client(config))),
     iam: withRateLimit(withMiddleware(new IAMClient(config))),
     kms: withRateLimit(withMiddleware(new KMSClient(config))),

@@ -5,7 +5,7 @@ import { undefinedIfNotFound } from './errors.ts';
 import { listHostedZoneRecords } from './record-sets.ts';
 
 /** The DNS and Route 53 lookups that a Temporal worker uses to find the records that point at a zone. */
-export const dnsRecordSources = (
+export const createDnsRecordLookups = (
   route53: Route53Client,
   dns: Dns,
   signal: AbortSignal,

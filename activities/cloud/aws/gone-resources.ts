@@ -103,7 +103,7 @@ const isEnded = (state: unknown): boolean =>
   typeof state === 'string' && /^(terminated|deleted|deregistered)$/i.test(state);
 
 /** Makes the client throw `….NotFound` when EC2 refuses a tag-conditioned action on a resource that is gone. */
-export function withNotFoundErrors(ec2: EC2Client): EC2Client {
+export function withEc2NotFoundTranslation(ec2: EC2Client): EC2Client {
   ec2.middlewareStack.add(
     (next, { commandName = '' }) =>
       async (args) => {

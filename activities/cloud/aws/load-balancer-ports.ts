@@ -14,9 +14,9 @@ import {
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { collectPages } from '../../../domain/pagination.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
-import type { Clients } from './clients.ts';
+import type { WorkerAwsClients } from './clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from './errors.ts';
-import { requiredField, tagList } from './tags.ts';
+import { requireAwsResponseField, toAwsTagList } from './tags.ts';
 
 type Plan = PlanOf<'load-balancer'>;
 
@@ -41,20 +41,23 @@ const HEALTH_CHECK = {
 export const loadBalancerNameOf = ({ TargetGroupName = '' }: TargetGroup): string =>
   TargetGroupName.replace(/-\d+$/, '');
 
-export const listTargetGroups = (client: Clients['elb'], abortSignal: AbortSignal): Promise<TargetGroup[]> =>
+export const listTargetGroups = (
+  client: WorkerAwsClients['elb'],
+  abortSignal: AbortSignal,
+): Promise<TargetGroup[]> =>
   collectPages(paginateDescribeTargetGroups({ client }, {}, { abortSignal }), (page) => page.TargetGroups);
 
 /** Addresses of the targets that are not draining. */
-export const activeTargetsOf = (existing: LoadBalancerPort | undefined): string[] =>
+export const nonDrainingTargetAddresses = (existing: LoadBalancerPort | undefined): string[] =>
   [...(existing?.targets ?? [])].flatMap(([address, state]) => (state.endsWith('draining') ? [] : [address]));
 
 export class LoadBalancerPorts {
-  readonly #client: Clients['elb'];
+  readonly #client: WorkerAwsClients['elb'];
   readonly #arn: string;
   readonly #call: { readonly abortSignal: AbortSignal };
 
   /** @param arn `…:loadbalancer/net/<name>/<id>` */
-  constructor(client: Clients['elb'], arn: string, abortSignal: AbortSignal) {
+  constructor(client: WorkerAwsClients['elb'], arn: string, abortSignal: AbortSignal) {
     this.#client = client;
     this.#arn = arn;
     this.#call = { abortSignal };
@@ -72,8 +75,8 @@ export class LoadBalancerPorts {
           client.send(new DescribeTargetHealthCommand({ TargetGroupArn }), this.#call),
         );
         return {
-          port: requiredField(Port, 'Port'),
-          group: requiredField(TargetGroupArn, 'TargetGroupArn'),
+          port: requireAwsResponseField(Port, 'Port'),
+          group: requireAwsResponseField(TargetGroupArn, 'TargetGroupArn'),
           listener: listeners.find((one) => one.Port === Port)?.ListenerArn,
           targets: new Map(
             health?.TargetHealthDescriptions?.map((one) => [
@@ -91,17 +94,17 @@ export class LoadBalancerPorts {
    * port that has a listener is fully configured.
    */
   async open(plan: Plan, tags: Readonly<Record<string, string>>): Promise<void> {
-    const [all, Tags] = [await this.list(), tagList(tags)];
+    const [all, Tags] = [await this.list(), toAwsTagList(tags)];
     for (const Port of plan.ports) {
       const existing = all.find(({ port }) => port === Port);
       const TargetGroupArn = existing?.group ?? (await this.#group(plan, Port, Tags));
       const Targets = plan.targets
-        .filter((one) => !activeTargetsOf(existing).includes(one))
+        .filter((one) => !nonDrainingTargetAddresses(existing).includes(one))
         .map((Id) => ({ Id }));
       if (Targets.length > 0)
         await this.#client.send(new RegisterTargetsCommand({ TargetGroupArn, Targets }), this.#call);
       if (existing?.listener !== undefined) continue;
-      const Attributes = tagList({
+      const Attributes = toAwsTagList({
         'preserve_client_ip.enabled': String(plan.showsClients),
         'load_balancing.cross_zone.enabled': 'true',
         'deregistration_delay.timeout_seconds': '60',
@@ -124,7 +127,7 @@ export class LoadBalancerPorts {
   async #group(
     { name, vpcId, healthPath }: Plan,
     Port: number,
-    Tags: ReturnType<typeof tagList>,
+    Tags: ReturnType<typeof toAwsTagList>,
   ): Promise<string> {
     const command = new CreateTargetGroupCommand({
       Name: `${name}-${Port}`,
@@ -138,11 +141,11 @@ export class LoadBalancerPorts {
       HealthCheckPath: healthPath,
     });
     const { TargetGroups = [] } = await this.#client.send(command, this.#call);
-    return requiredField(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');
+    return requireAwsResponseField(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');
   }
 
   async drain(existing: LoadBalancerPort, addresses: readonly string[]): Promise<void> {
-    const Targets = activeTargetsOf(existing)
+    const Targets = nonDrainingTargetAddresses(existing)
       .filter((one) => addresses.includes(one))
       .map((Id) => ({ Id }));
     if (Targets.length > 0)

@@ -45,7 +45,7 @@ export async function changeDnsRecords(
 }
 
 /** Returns a reason to wait while a change has not reached all name servers, and `undefined` once it has. */
-export async function pendingChangeReason(
+export async function dnsChangeWaitReason(
   route53: Route53Client,
   changeId: string | undefined,
   signal: AbortSignal,
@@ -60,7 +60,7 @@ export async function pendingChangeReason(
 }
 
 /** Deletes all records of a hosted zone except the SOA and NS records at its apex, which Route 53 manages. */
-export async function emptyHostedZone(
+export async function deleteHostedZoneRecords(
   route53: Route53Client,
   id: string,
   signal: AbortSignal,

@@ -27,7 +27,7 @@ export interface AwsRequest {
 export type RequestListener = (request: AwsRequest, outcome: string, tookMs: number) => void;
 
 /** Records request counts by outcome, and request latency. */
-export function requestMetrics(meter: MetricMeter): RequestListener {
+export function createAwsRequestMetricsListener(meter: MetricMeter): RequestListener {
   const requests = meter.createCounter('zonewright_aws_requests_total', undefined, 'AWS requests by outcome');
   const seconds = meter.createHistogram(
     AWS_REQUEST_SECONDS_METRIC,
@@ -42,7 +42,7 @@ export function requestMetrics(meter: MetricMeter): RequestListener {
 }
 
 /** Returns a function that sets the gauge to 1 for services over their etcd quota, and back to 0 once they are not. */
-export function etcdQuotaMetric(meter: MetricMeter): (services: readonly string[]) => void {
+export function createEtcdQuotaGaugeSetter(meter: MetricMeter): (services: readonly string[]) => void {
   const overfull = meter.createGauge(
     'zonewright_service_overfull',
     'int',

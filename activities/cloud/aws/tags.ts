@@ -1,7 +1,7 @@
 import type { Filter, ResourceType, TagSpecification } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import {
-  attemptFromTags,
+  attemptNumberFromTags,
   tagsMatchOwner,
   TAG_PREFIX,
   type Owner,
@@ -15,12 +15,12 @@ type TagPairs = readonly { Key?: string | undefined; Value?: string | undefined 
 export const tagsOf = (list: TagPairs): Record<string, string> =>
   Object.fromEntries((list ?? []).map(({ Key, Value }) => [Key ?? '', Value ?? '']));
 
-export const tagList = (tags: Tags): { Key: string; Value: string }[] =>
+export const toAwsTagList = (tags: Tags): { Key: string; Value: string }[] =>
   Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
 
 /** Tag specifications that make EC2 tag a resource in the request that creates it. */
 export const tagSpecificationsFor = (tags: Tags, ...types: ResourceType[]): TagSpecification[] =>
-  types.map((ResourceType) => ({ ResourceType, Tags: tagList(tags) }));
+  types.map((ResourceType) => ({ ResourceType, Tags: toAwsTagList(tags) }));
 
 const tagFilter = (key: string, value: string): Filter => ({
   Name: `tag:${TAG_PREFIX}${key}`,
@@ -63,7 +63,7 @@ export function toFoundResource<Ref>(
   return {
     ref,
     owned: tagsMatchOwner(owner, record),
-    attempt: attemptFromTags(record),
+    attempt: attemptNumberFromTags(record),
     mismatch: describeDifferences(compared),
   };
 }
@@ -90,7 +90,7 @@ export function toLeftoverResource<Ref extends { readonly id: string }>(
  *
  * @throws {ZonewrightError} `CloudUnavailable` if the field is missing
  */
-export function requiredField<T>(value: T | undefined, field: string): T {
+export function requireAwsResponseField<T>(value: T | undefined, field: string): T {
   if (value !== undefined) return value;
   throw new ZonewrightError('CloudUnavailable', `Cannot read the AWS response: field "${field}" is missing`);
 }

@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-ec2';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import type { Volume } from '../../../domain/volume.ts';
-import { requiredField } from './tags.ts';
+import { requireAwsResponseField } from './tags.ts';
 
 type Plan = PlanOf<'instance'>;
 
@@ -19,7 +19,7 @@ type Plan = PlanOf<'instance'>;
 const DATA_DEVICE = '/dev/sdf';
 
 /** Block device mappings for launching an instance. Volumes that outlive the instance are attached later. */
-export const launchBlockDevices = async (
+export const blockDeviceMappingsForLaunch = async (
   ec2: EC2Client,
   { imageId, root }: Plan,
   signal: AbortSignal,
@@ -36,7 +36,10 @@ export async function attachVolume(
   signal: AbortSignal,
 ): Promise<void> {
   const describe = new DescribeVolumesCommand({ VolumeIds: [volumeId] });
-  const volume = requiredField((await ec2.send(describe, { abortSignal: signal })).Volumes?.[0], 'Volumes');
+  const volume = requireAwsResponseField(
+    (await ec2.send(describe, { abortSignal: signal })).Volumes?.[0],
+    'Volumes',
+  );
   if (volume.Attachments?.some(({ InstanceId }) => InstanceId === instanceId)) return;
   const command = new AttachVolumeCommand({
     VolumeId: volumeId,
@@ -57,7 +60,7 @@ async function rootMapping(
   signal: AbortSignal,
 ): Promise<BlockDeviceMapping> {
   const image = await imageOf(ec2, imageId, signal);
-  const DeviceName = requiredField(image.RootDeviceName, 'RootDeviceName');
+  const DeviceName = requireAwsResponseField(image.RootDeviceName, 'RootDeviceName');
   const minSize =
     image.BlockDeviceMappings?.find((one) => one.DeviceName === DeviceName)?.Ebs?.VolumeSize ?? 0;
   return {
@@ -73,7 +76,10 @@ async function imageOf(ec2: EC2Client, imageId: string, signal: AbortSignal): Pr
   const last = lastImage.get(ec2);
   if (last?.ImageId === imageId) return last;
   const command = new DescribeImagesCommand({ ImageIds: [imageId] });
-  const image = requiredField((await ec2.send(command, { abortSignal: signal })).Images?.[0], 'Images');
+  const image = requireAwsResponseField(
+    (await ec2.send(command, { abortSignal: signal })).Images?.[0],
+    'Images',
+  );
   // A pending image does not list all of its volumes yet.
   if (image.State === 'available') lastImage.set(ec2, image);
   return image;

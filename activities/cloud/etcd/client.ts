@@ -116,7 +116,7 @@ export async function getMemberStatuses(
  * @param excludedId id of a member to exclude because it is being removed and may stop at any moment
  * @throws {NotYet} if there is no such voting member
  */
-export async function openEtcd(access: EtcdAccess, excludedId?: string): Promise<Etcd3> {
+export async function connectToRespondingEtcdVoters(access: EtcdAccess, excludedId?: string): Promise<Etcd3> {
   const voters = await respondingVoters(access, excludedId);
   if (voters.length > 0)
     return connectEtcd(
@@ -158,7 +158,7 @@ export async function withEtcdVoters<T>(
   convertError: (error: Error) => unknown = toRetryableEtcdError('etcd', access),
   excludedId?: string,
 ): Promise<T> {
-  const client = await openEtcd(access, excludedId);
+  const client = await connectToRespondingEtcdVoters(access, excludedId);
   try {
     return await body(client);
   } catch (error) {

@@ -9,7 +9,7 @@ import type { DiscoveryUser, EtcdKeyGrant } from '../../../domain/discovery/acce
 import { prefixRangeEnd } from '../../../domain/discovery/keys.ts';
 import type { EtcdEntry } from '../../../domain/discovery/values.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { openEtcd, toRetryableEtcdError, type EtcdAccess } from './client.ts';
+import { connectToRespondingEtcdVoters, toRetryableEtcdError, type EtcdAccess } from './client.ts';
 
 /** How long an idle client stays open for reuse. Finding responsive members takes longer than most requests. */
 const IDLE_MS = 3_000;
@@ -31,7 +31,10 @@ export async function withDiscoveryEtcd<T>(
   run: (client: Etcd3) => Promise<T>,
 ): Promise<T> {
   const name = JSON.stringify(access);
-  const shared: SharedClient = sharedClients.get(name) ?? { client: openEtcd(access), users: 0 };
+  const shared: SharedClient = sharedClients.get(name) ?? {
+    client: connectToRespondingEtcdVoters(access),
+    users: 0,
+  };
   sharedClients.set(name, shared);
   shared.users += 1;
   clearTimeout(shared.end);
@@ -59,7 +62,7 @@ function close(name: string, shared: SharedClient): void {
 }
 
 /** Reads all keys with a prefix, and returns them with the revision of the read. */
-export async function readPrefix(
+export async function readEtcdKeysWithPrefix(
   client: Etcd3,
   prefix: string,
 ): Promise<{

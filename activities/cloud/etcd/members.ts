@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import {
-  quorumLossWhileDown,
-  projectMembershipChange,
+  whyMemberOutageLosesQuorum,
+  predictQuorumAfterChange,
   type EtcdMember,
   type MembershipChange,
   type QuorumProjection,
@@ -78,7 +78,7 @@ export async function requireSafeMembershipChange(
     const members = await listMembersWithHealth(access);
     const change = changeOf(members);
     if (change === undefined) return undefined;
-    const projection = projectMembershipChange(members, change);
+    const projection = predictQuorumAfterChange(members, change);
     if (projection.allowed) return projection;
     if (attempt === MAX_CHECKS) throw unsafeChangeError(action, members, projection);
     await sleep(CHECK_INTERVAL_MS, undefined, { signal });
@@ -94,7 +94,7 @@ export async function requireQuorumWithoutMember(
   for (let attempt = 1; ; attempt++) {
     const members = await listMembersWithHealth(access);
     const away = findMemberByPeerUrl(members, member);
-    const reason = away && quorumLossWhileDown(members, away.id);
+    const reason = away && whyMemberOutageLosesQuorum(members, away.id);
     if (reason === undefined) return;
     if (attempt === MAX_CHECKS)
       throw new ZonewrightError('GateFailed', `Cannot take etcd member "${member.name}" offline: ${reason}`);

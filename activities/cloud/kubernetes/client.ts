@@ -31,7 +31,7 @@ export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal)
       {
         pre: async (context: RequestContext) => {
           context.setSignal(signal);
-          context.setDispatcher(apiServerPool(access));
+          context.setDispatcher(apiServerConnectionPool(access));
           const method = context.getHttpMethod().toString();
           if (method === 'PATCH') context.setHeaderParam('Content-Type', PatchStrategy.MergePatch);
           if (method !== 'GET') await assertMayMutate(`${method} ${new URL(context.getUrl()).pathname}`);
@@ -54,7 +54,7 @@ export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal)
 const METADATA_ONLY = 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1';
 
 /** Calls `onChange` once the watch is established and after every change. Returns when the server ends the watch. */
-export async function watchList(
+export async function watchKubernetesCollection(
   access: KubernetesAccess,
   path: string,
   signal: AbortSignal,
@@ -64,7 +64,7 @@ export async function watchList(
   url.searchParams.set('watch', '1');
   const response = await fetch(url, {
     signal,
-    dispatcher: apiServerPool(access),
+    dispatcher: apiServerConnectionPool(access),
     headers: { accept: METADATA_ONLY },
   });
   if (!response.ok || response.body === null) throw new Error(`Cannot watch ${path}: ${response.status}`);
@@ -78,7 +78,7 @@ export interface RawResponse {
 }
 
 /** Sends an authenticated GET for a non-resource path such as `/readyz?verbose`. */
-export function getApiServerPath(
+export function sendApiServerGetRequest(
   access: KubernetesAccess,
   path: string,
   signal: AbortSignal,
@@ -122,7 +122,7 @@ const pools = new Map<string, Pool>();
  * Returns a shared connection pool for an API server, because a TLS handshake takes longer than most requests. Rereads
  * the certificate files on each call, so a renewed certificate takes effect without a restart.
  */
-export function apiServerPool({ server, caFile, certFile, keyFile }: KubernetesAccess): Agent {
+export function apiServerConnectionPool({ server, caFile, certFile, keyFile }: KubernetesAccess): Agent {
   const [ca, cert, key] = [readFileSync(caFile), readFileSync(certFile), readFileSync(keyFile)];
   const certificates = `${cert.toString()}${ca.toString()}`;
   const name = `${server} ${certFile}`;

@@ -11,7 +11,7 @@ const isApiException = (error: unknown): error is ApiException<unknown> =>
   'headers' in error;
 
 /** The HTTP status of an API server error; `undefined` for any other error. */
-export const kubernetesStatus = (error: unknown): number | undefined =>
+export const httpStatusOfKubernetesError = (error: unknown): number | undefined =>
   isApiException(error) ? error.code : undefined;
 
 /** Awaits a request. Returns `undefined` if the API server responds with 404. */
@@ -19,7 +19,7 @@ export async function undefinedIf404<T>(call: Promise<T>): Promise<T | undefined
   try {
     return await call;
   } catch (error) {
-    if (kubernetesStatus(error) === 404) return undefined;
+    if (httpStatusOfKubernetesError(error) === 404) return undefined;
     throw error;
   }
 }

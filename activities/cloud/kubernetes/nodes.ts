@@ -1,11 +1,11 @@
 import type { V1Node, V1Taint } from '@kubernetes/client-node';
 import { connectKubernetes, type KubernetesAccess } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
-import { describeDifferences, requiredField } from '../aws/tags.ts';
+import { describeDifferences, requireAwsResponseField } from '../aws/tags.ts';
 import type { FoundResource } from '../aws/found.ts';
 
 /** Identifies a node and its EC2 instance in a plan. */
-export interface NodePlan {
+export interface PlannedNodeIdentity {
   readonly node: string;
   readonly instanceId: string;
 }
@@ -23,14 +23,14 @@ export const readNode = (
 /** Reads the node of an instance. Returns `undefined` if the node of that name belongs to another instance. */
 export async function readNodeOfInstance(
   access: KubernetesAccess,
-  { node: name, instanceId }: NodePlan,
+  { node: name, instanceId }: PlannedNodeIdentity,
   signal: AbortSignal,
 ): Promise<V1Node | undefined> {
   const node = await readNode(access, name, signal);
   return node && instanceIdOfNode(node) === instanceId ? node : undefined;
 }
 
-export const nodeUid = (node: V1Node): string => requiredField(node.metadata?.uid, 'uid');
+export const nodeUid = (node: V1Node): string => requireAwsResponseField(node.metadata?.uid, 'uid');
 
 /** The values of the given labels on a node; `null` for missing labels. */
 export const nodeLabelValues = (
@@ -40,7 +40,10 @@ export const nodeLabelValues = (
   Object.fromEntries(keys.map((key) => [key, metadata?.labels?.[key] ?? null]));
 
 /** Describes an existing Kubernetes node. It counts as `owned` only if it belongs to the planned EC2 instance. */
-export function toFoundNode(node: V1Node, { instanceId }: NodePlan): FoundResource<{ id: string }> {
+export function describeExistingNode(
+  node: V1Node,
+  { instanceId }: PlannedNodeIdentity,
+): FoundResource<{ id: string }> {
   const mismatch = describeDifferences({ instance: [instanceIdOfNode(node), instanceId] });
   return { ref: { id: nodeUid(node) }, owned: mismatch.length === 0, attempt: 0, mismatch };
 }
@@ -67,7 +70,7 @@ export async function patchNode(
   signal: AbortSignal,
 ): Promise<void> {
   await connectKubernetes(access, signal).core.patchNode({
-    name: requiredField(node.metadata?.name, 'name'),
+    name: requireAwsResponseField(node.metadata?.name, 'name'),
     body: {
       metadata: {
         resourceVersion: node.metadata?.resourceVersion,

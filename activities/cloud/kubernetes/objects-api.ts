@@ -9,8 +9,8 @@ import {
   type KubernetesObject,
   type ObjectRef,
 } from '../../../domain/zone/kubernetes/initial-resources.ts';
-import { kubernetesStatus, undefinedIf404 } from './errors.ts';
-import { apiServerPool, type KubernetesAccess } from './client.ts';
+import { httpStatusOfKubernetesError, undefinedIf404 } from './errors.ts';
+import { apiServerConnectionPool, type KubernetesAccess } from './client.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
 
 /** The field manager for server-side apply. */
@@ -21,7 +21,8 @@ const APPLY_PATCH = 'application/apply-patch+yaml';
 
 /** True for the status 500 with which server-side apply rejects an object that does not match its schema exactly. */
 const isUntyped = (error: unknown): boolean =>
-  kubernetesStatus(error) === 500 && (error as Error).message.includes('failed to create typed patch object');
+  httpStatusOfKubernetesError(error) === 500 &&
+  (error as Error).message.includes('failed to create typed patch object');
 
 class UnknownKind extends NotYet {}
 
@@ -33,7 +34,7 @@ interface ApiResourceList {
   }[];
 }
 
-export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
+export function createKubernetesObjectClient(access: KubernetesAccess, signal: AbortSignal) {
   const groups = new Map<string, Promise<ApiResourceList>>();
   const send = async (
     method: 'GET' | 'PATCH' | 'POST' | 'DELETE',
@@ -45,7 +46,7 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
     const response = await fetch(new URL(path, access.server), {
       method,
       signal,
-      dispatcher: apiServerPool(access),
+      dispatcher: apiServerConnectionPool(access),
       ...(body && {
         body: stringifyExactJson(body),
         headers: { 'content-type': contentType },
@@ -80,7 +81,8 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
       await send('POST', `${path.slice(0, path.lastIndexOf('/'))}?${STRICT}`, object);
       return true;
     } catch (error) {
-      if (kubernetesStatus(error) === 409 && (error as Error).message.includes('AlreadyExists')) return false;
+      if (httpStatusOfKubernetesError(error) === 409 && (error as Error).message.includes('AlreadyExists'))
+        return false;
       throw error;
     }
   };

@@ -9,7 +9,7 @@ export const boundPvcName = ({ spec }: V1PersistentVolume): string | undefined =
   spec?.claimRef && `${spec.claimRef.namespace}/${spec.claimRef.name}`;
 
 /** Lists the volumes whose data is annotated as recreatable, on the volume itself or on its claim. */
-export async function recreatableVolumes(core: CoreV1Api): Promise<V1PersistentVolume[]> {
+export async function listVolumesWithRecreatableData(core: CoreV1Api): Promise<V1PersistentVolume[]> {
   const [volumes, claims] = await Promise.all([
     core.listPersistentVolume(),
     core.listPersistentVolumeClaimForAllNamespaces(),

@@ -4,10 +4,10 @@ import { nodeName } from '../../../domain/pki/facts.ts';
 import {
   schedulingGroupsInLabels,
   NO_PODS_LABEL,
-  placementLabel,
-  placedServicesInLabels,
+  servicePlacementLabelKey,
+  servicesFromPlacementLabels,
 } from '../../../domain/zone/spec/node-labels.ts';
-import { placeOnRemainingWorkers, type WorkerNode } from '../../../domain/services/plan/placement.ts';
+import { placementAfterNodeRemoval, type WorkerNode } from '../../../domain/services/plan/placement.ts';
 import type { Placement } from '../../../domain/resources/service-placement.ts';
 import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
 import type { connectKubernetes } from './client.ts';
@@ -38,7 +38,7 @@ async function misplaced({ core }: Cluster, service: string, placement: Placemen
       node,
       group: instances.some((id) => isNodeOf(node, id)) ? placement?.group : undefined,
     }))
-    .filter(({ node, group }) => labelsOf(node)[placementLabel(service)] !== group);
+    .filter(({ node, group }) => labelsOf(node)[servicePlacementLabelKey(service)] !== group);
 }
 
 /** True if the service's placement label is on all existing nodes of `placement` and on no other node. */
@@ -55,7 +55,7 @@ export async function applyPlacement(
   placement: Placement | undefined,
 ): Promise<void> {
   for (const { node, group = null } of await misplaced(cluster, service, placement))
-    await label(cluster, node, { [placementLabel(service)]: group });
+    await label(cluster, node, { [servicePlacementLabelKey(service)]: group });
 }
 
 const workerOf = (node: V1Node): WorkerNode => ({
@@ -70,7 +70,7 @@ export async function hostNamesByService({ core }: Cluster): Promise<ReadonlyMap
   const groups = new Map<string, string[]>();
   for (const node of (await core.listNode()).items) {
     const host = `${workerOf(node).machine}.zone.local`;
-    for (const service of placedServicesInLabels(labelsOf(node)))
+    for (const service of servicesFromPlacementLabels(labelsOf(node)))
       groups.set(service, [...(groups.get(service) ?? []), host].toSorted());
   }
   return groups;
@@ -85,14 +85,14 @@ export type ReplacementNodes = Readonly<Record<string, string>>;
  */
 export async function chooseReplacementNodes({ core }: Cluster, leaving: V1Node): Promise<ReplacementNodes> {
   const others = (await core.listNode()).items.filter((node) => node.metadata?.uid !== leaving.metadata?.uid);
-  const chosen = placedServicesInLabels(labelsOf(leaving)).flatMap((service) => {
-    const key = placementLabel(service);
+  const chosen = servicesFromPlacementLabels(labelsOf(leaving)).flatMap((service) => {
+    const key = servicePlacementLabelKey(service);
     const placed = [leaving, ...others].filter((node) => labelsOf(node)[key] !== undefined);
     const nodes = Object.fromEntries(
       placed.map(workerOf).map(({ machine, instanceId }) => [machine, instanceId]),
     );
     const candidates = others.filter((node) => placed.includes(node) || isSchedulable(node)).map(workerOf);
-    const next = placeOnRemainingWorkers(
+    const next = placementAfterNodeRemoval(
       service,
       { group: labelsOf(leaving)[key] ?? '', nodes },
       candidates,
@@ -115,7 +115,7 @@ export async function labelReplacementNodes(
   isOn: boolean,
 ): Promise<void> {
   for (const [service, name] of Object.entries(successors)) {
-    const key = placementLabel(service);
+    const key = servicePlacementLabelKey(service);
     const value = isOn ? (labelsOf(leaving)[key] ?? null) : null;
     await undefinedIf404(label(cluster, { metadata: { name } }, { [key]: value }));
   }

@@ -27,7 +27,7 @@ export async function podsByNode(
   const pods = await allPages(async (marker) => {
     const page = marker === undefined ? {} : { _continue: marker };
     const { items, metadata } = await core.listPodForAllNamespaces({ limit, ...page });
-    const views = items.map((pod) => ({ node: pod.spec?.nodeName ?? '', view: podView(pod) }));
+    const views = items.map((pod) => ({ node: pod.spec?.nodeName ?? '', view: summarizePod(pod) }));
     return { items: views, next: metadata?._continue || undefined };
   });
   const byNode = Map.groupBy(pods, ({ node }) => node);
@@ -58,7 +58,7 @@ function budgetView({ metadata, spec, status }: V1PodDisruptionBudget): Disrupti
   };
 }
 
-export function podView({ metadata, spec, status }: V1Pod): PodView {
+export function summarizePod({ metadata, spec, status }: V1Pod): PodView {
   const { annotations = {}, labels = {}, deletionTimestamp } = metadata ?? {};
   const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true)?.kind;
   const service = labels[SERVICE_LABEL];

@@ -1,10 +1,10 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { NotYet } from '../../../domain/errors.ts';
-import { fenceKey } from '../../../domain/lock/fence.ts';
+import { zoneLockDocumentKey } from '../../../domain/lock/fence.ts';
 import { lockStateSchema, initialLockState, type LockState } from '../../../domain/lock/leases.ts';
-import { readStored } from '../../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../../domain/store/formats.ts';
 import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
-import { deleteVersion, etagWriteCondition, putObject, readObject } from './objects.ts';
+import { deleteS3ObjectVersion, etagWriteCondition, putObject, readObject } from './objects.ts';
 
 /** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
 export interface StoredLock {
@@ -21,10 +21,10 @@ export async function readLockRecord(
   zone: string,
   signal: AbortSignal,
 ): Promise<StoredLock> {
-  const key = fenceKey(zone);
+  const key = zoneLockDocumentKey(zone);
   const object = await readObject(s3, { bucket, key }, signal);
   if (object === undefined) return { holding: initialLockState(zone), etag: undefined };
-  const holding = readStored(lockStateSchema, object.text, `fence "${key}"`);
+  const holding = parseStoredJsonText(lockStateSchema, object.text, `fence "${key}"`);
   return { holding, etag: object.etag, ...versionOf(object) };
 }
 
@@ -44,7 +44,7 @@ export async function writeLockRecord(
   previous: StoredLock,
   signal: AbortSignal,
 ): Promise<StoredLock> {
-  const name = { bucket, key: fenceKey(holding.zone) };
+  const name = { bucket, key: zoneLockDocumentKey(holding.zone) };
   const put = putObject(
     s3,
     name,
@@ -58,6 +58,6 @@ export async function writeLockRecord(
     if (!isAlreadyExists(error) && !isNotFound(error)) throw error;
     throw new NotYet(`"${name.key}" was modified concurrently`, 100, {});
   });
-  if (previous.versionId !== undefined) await deleteVersion(s3, name, previous.versionId, signal);
+  if (previous.versionId !== undefined) await deleteS3ObjectVersion(s3, name, previous.versionId, signal);
   return { holding, etag: written.etag, ...versionOf(written) };
 }

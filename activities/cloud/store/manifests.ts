@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { readStored } from '../../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../../domain/store/formats.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject, type S3ObjectLocation } from './objects.ts';
 
@@ -16,7 +16,7 @@ export async function readManifest(
 ): Promise<StoredManifest | undefined> {
   const object = await readObject(s3, name, signal, MAX_LARGE_OBJECT_BYTES);
   if (!object) return undefined;
-  const manifest = readStored(zoneManifestSchema, object.text, `manifest "${name.key}"`);
+  const manifest = parseStoredJsonText(zoneManifestSchema, object.text, `manifest "${name.key}"`);
   return { manifest, etag: object.etag };
 }
 

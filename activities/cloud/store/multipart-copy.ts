@@ -9,7 +9,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import type { S3ObjectLocation } from './objects.ts';
-import { requiredField } from '../aws/tags.ts';
+import { requireAwsResponseField } from '../aws/tags.ts';
 
 /** An object version and its size. */
 export interface CopySource extends S3ObjectLocation {
@@ -36,7 +36,7 @@ export const COPY_PART_BYTES = 512 * 1024 ** 2;
 const CONCURRENCY = 4;
 
 /** Copies an object version. The copy is conditional: it fails if the destination exists. */
-export async function copyVersion(
+export async function copyS3ObjectVersion(
   s3: S3Client,
   from: CopySource,
   { bucket: Bucket, key: Key }: S3ObjectLocation,
@@ -53,7 +53,7 @@ export async function copyVersion(
     return { versionId, sha256 };
   }
   const { UploadId } = await s3.send(new CreateMultipartUploadCommand(to), { abortSignal });
-  const upload = { Bucket, Key, UploadId: requiredField(UploadId, 'UploadId') };
+  const upload = { Bucket, Key, UploadId: requireAwsResponseField(UploadId, 'UploadId') };
   try {
     const Parts = await copyParts(Math.ceil(from.bytes / partBytes), async (at): Promise<CompletedPart> => {
       const last = Math.min((at + 1) * partBytes, from.bytes) - 1;

@@ -13,7 +13,7 @@ import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import {
-  attemptFromTags,
+  attemptNumberFromTags,
   tagsMatchOwner,
   TAG_PREFIX,
   type Owner,
@@ -60,7 +60,7 @@ export const tagsOfMetadata = (metadata: Tags = {}): Record<string, string> =>
 export const ownsObject = (owner: Owner, object: Pick<StoredObject, 'tags'>): boolean =>
   tagsMatchOwner(owner, object.tags);
 export const attemptThatWroteObject = (object: Pick<StoredObject, 'tags'>): number =>
-  attemptFromTags(object.tags);
+  attemptNumberFromTags(object.tags);
 
 /** Size limit for objects that grow with a zone and that machines cannot write. A worker node adds about 8 KB. */
 export const MAX_LARGE_OBJECT_BYTES = 64 * 1_048_576;
@@ -166,7 +166,7 @@ export interface PutOptions {
 }
 
 /** Permanently deletes one object version, without leaving a delete marker. */
-export async function deleteVersion(
+export async function deleteS3ObjectVersion(
   s3: S3Client,
   { bucket: Bucket, key: Key }: S3ObjectLocation,
   versionId: string,
@@ -214,7 +214,7 @@ export function parseObjectJson(text: string, { bucket, key }: S3ObjectLocation)
  *
  * @throws {ZonewrightError} `Conflict` if the key holds a different document
  */
-export async function putOnce(
+export async function putS3DocumentIfAbsent(
   s3: S3Client,
   name: S3ObjectLocation,
   content: unknown,
@@ -273,12 +273,12 @@ export async function deletePrefixes(
     (prefix) => listObjectVersions(s3, bucket, prefix, signal),
     BOUNDED_CONCURRENCY,
   );
-  await deleteVersions(s3, bucket, found.flat(), signal);
+  await deleteS3ObjectVersions(s3, bucket, found.flat(), signal);
   return found.flat().length;
 }
 
 /** Permanently deletes versions in batches, in the given order. Versions that are already gone are ignored. */
-export async function deleteVersions(
+export async function deleteS3ObjectVersions(
   s3: S3Client,
   Bucket: string,
   versions: readonly { readonly key: string; readonly versionId: string }[],

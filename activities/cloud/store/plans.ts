@@ -5,7 +5,7 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
 import type { PlannedOperation, PlannerResult } from '../../../domain/planners.ts';
 import type { StoredText } from '../../../domain/resources/instance.ts';
-import { pageKey, type TextPageId } from '../../../domain/store/operation-text.ts';
+import { storeKeyOfTextPage, type TextPageId } from '../../../domain/store/operation-text.ts';
 import { planKey } from '../../../domain/store/plan.ts';
 import { FORMAT_METADATA } from '../../../domain/store/formats.ts';
 import { isAlreadyExists } from '../aws/errors.ts';
@@ -39,7 +39,7 @@ export async function readTextPageOrThrow(
   page: TextPageId,
   signal: AbortSignal,
 ): Promise<string> {
-  const key = pageKey(page);
+  const key = storeKeyOfTextPage(page);
   const text = await read(key, signal);
   if (text !== undefined) return text;
   throw new ZonewrightError('GateFailed', `Cannot read "${bucket}/${key}": it no longer exists`);
@@ -81,7 +81,7 @@ export const readPlan = async <T extends PlannedOperation>(
  *
  * @throws {ZonewrightError} `GateFailed` if the object is missing or its digest differs from the plan
  */
-export async function readPlannedText(
+export async function readTextReferencedByPlan(
   s3: S3Client,
   planned: string | StoredText,
   signal: AbortSignal,

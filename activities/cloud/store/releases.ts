@@ -7,34 +7,34 @@ import {
 } from '../../../domain/zone/state/border-needs.ts';
 import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import {
-  findMachineReleases,
+  findZonewrightVersionsOfMachines,
   assertImagesNotOutdated,
-  type MachineRelease,
-  type MachineReleaseLookups,
+  type MachineZonewrightVersion,
+  type MachineVersionSources,
   type Tags,
 } from '../../../domain/zone/state/releases.ts';
-import type { Clients } from '../aws/clients.ts';
+import type { WorkerAwsClients } from '../aws/clients.ts';
 import { readManifest } from './manifests.ts';
 import { readObject } from './objects.ts';
 import { tagsOf } from '../aws/tags.ts';
 
 /** Returns the zonewright release of each machine of a zone, or only of the machines with the given role. */
-export function machineReleases(
-  { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
+export function listMachineSoftwareVersions(
+  { ec2, s3 }: Pick<WorkerAwsClients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
   signal: AbortSignal,
   role?: string,
-): Promise<MachineRelease[]> {
-  const sources: MachineReleaseLookups = {
+): Promise<MachineZonewrightVersion[]> {
+  const sources: MachineVersionSources = {
     imageTags: (ids) => imageTags(ec2, ids, signal),
     text: async (name) => (await readObject(s3, name, signal))?.text,
   };
-  return findMachineReleases(manifest, sources, role);
+  return findZonewrightVersionsOfMachines(manifest, sources, role);
 }
 
 /** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
 export async function requireBordersSupportOperation(
-  clients: Pick<Clients, 'ec2' | 's3'>,
+  clients: Pick<WorkerAwsClients, 'ec2' | 's3'>,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
   operation: OperationOnMachine,
   signal: AbortSignal,
@@ -43,13 +43,13 @@ export async function requireBordersSupportOperation(
   if (found === undefined) return;
   const { manifest } = found;
   await assertBordersCanRunOperation(manifest, operation, () =>
-    machineReleases(clients, manifest, signal, 'border'),
+    listMachineSoftwareVersions(clients, manifest, signal, 'border'),
   );
 }
 
 /** @throws {InvalidInput} if one of the images is too old for a machine launched from it to join the zone */
 export async function assertImagesCanJoinZone(
-  { ec2 }: Pick<Clients, 'ec2'>,
+  { ec2 }: Pick<WorkerAwsClients, 'ec2'>,
   zone: string,
   imageIds: readonly string[],
   signal: AbortSignal,
@@ -58,7 +58,7 @@ export async function assertImagesCanJoinZone(
 }
 
 async function imageTags(
-  ec2: Clients['ec2'],
+  ec2: WorkerAwsClients['ec2'],
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<Map<string, Tags>> {

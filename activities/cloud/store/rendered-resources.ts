@@ -5,11 +5,11 @@ import { hash } from 'node:crypto';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { parseExactJson } from '../../../domain/input/exact-json.ts';
 import {
-  MAX_RENDERED_BYTES,
+  MAX_RENDERED_RESOURCES_BYTES,
   renderedResourcesKey,
   type KubernetesObject,
 } from '../../../domain/zone/kubernetes/initial-resources.ts';
-import type { RenderedDocument, ApplyStage } from '../../../domain/zone/kubernetes/resource-stages.ts';
+import type { RenderedManifestOrChart, ApplyStage } from '../../../domain/zone/kubernetes/resource-stages.ts';
 import { readObject } from './objects.ts';
 
 /** @throws {ZonewrightError} `GateFailed` if the document is missing or its digest differs from the plan */
@@ -17,24 +17,29 @@ export async function readRenderedResources(
   s3: S3Client,
   bucket: string,
   digest: string,
-): Promise<RenderedDocument> {
+): Promise<RenderedManifestOrChart> {
   const name = { bucket, key: renderedResourcesKey(digest) };
-  const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_RENDERED_BYTES);
+  const found = await readObject(
+    s3,
+    name,
+    Context.current().cancellationSignal,
+    MAX_RENDERED_RESOURCES_BYTES,
+  );
   if (found === undefined || hash('sha256', found.text) !== digest) {
     const why = found === undefined ? 'it no longer exists' : 'its content differs from the plan';
     throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
   }
-  return parseExactJson(found.text) as RenderedDocument;
+  return parseExactJson(found.text) as RenderedManifestOrChart;
 }
 
 /** Identifies one stage (a batch of Kubernetes objects) in S3. Workflow histories hold this instead of the objects. */
-export interface ApplyStageRef {
+export interface KubernetesObjectBatchRef {
   readonly bucket: string;
   readonly digest: string;
   readonly stage: number;
 }
 
-export interface StagedObject {
+export interface KubernetesObjectToApply {
   readonly object: KubernetesObject;
   /** Names the object and its source in messages: `Role "scraper" (roles.yaml, line 12)`. */
   readonly label: string;
@@ -45,13 +50,13 @@ export interface StagedObject {
 interface LoadedStage {
   readonly action: ApplyStage['action'];
   readonly namespace: string;
-  readonly objects: readonly StagedObject[];
-  readonly awaited: readonly StagedObject[];
+  readonly objects: readonly KubernetesObjectToApply[];
+  readonly awaited: readonly KubernetesObjectToApply[];
 }
 
-export async function readApplyStage(
+export async function readKubernetesObjectBatch(
   s3: S3Client,
-  { bucket, digest, stage }: ApplyStageRef,
+  { bucket, digest, stage }: KubernetesObjectBatchRef,
 ): Promise<LoadedStage> {
   const {
     namespace,
@@ -67,7 +72,7 @@ export async function readApplyStage(
       `Cannot use the rendered Kubernetes resources in "${bucket}/${renderedResourcesKey(digest)}": the file has no stage ${stage}`,
     );
   const sealedPositions = new Map(sealed?.objects.map((at, position) => [at, position]));
-  const load = (at: number): StagedObject => {
+  const load = (at: number): KubernetesObjectToApply => {
     const object = objects[at] as KubernetesObject;
     const label = `${object.kind} "${object.metadata.name}" (${origins[at]})`;
     return { object, label, sealedAt: sealedPositions.get(at) };

@@ -3,25 +3,25 @@ import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
 import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { SCHEDULES_FOLDER, storedScheduleSchema, type StoredSchedule } from '../../../domain/schedules.ts';
-import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
+import { parseStoredJsonText, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
 import {
-  storedWatchSchema,
+  storedZoneWatchInputSchema,
   zoneWatchStoreKey,
-  type StoredWatch,
+  type StoredZoneWatchInput,
 } from '../../../domain/zone/operations/watch.ts';
 import { readObject, type S3ObjectLocation } from './objects.ts';
 
 /** Reads the stored settings of a zone's ZoneWatch workflow; undefined if the zone is not watched. */
-export async function readWatchSettings(
+export async function readZoneWatchSettings(
   s3: S3Client,
   bucket: string,
   zone: string,
   signal: AbortSignal,
-): Promise<StoredWatch | undefined> {
+): Promise<StoredZoneWatchInput | undefined> {
   const name = { bucket, key: zoneWatchStoreKey(zone) };
   const object = await readObject(s3, name, signal);
   if (object === undefined) return undefined;
-  const watch = readStored(storedWatchSchema, object.text, `watch "${name.key}"`);
+  const watch = parseStoredJsonText(storedZoneWatchInputSchema, object.text, `watch "${name.key}"`);
   // Drop the format number: these settings go into the plan of `zone adopt`, whose hash must not depend on it.
   Reflect.deleteProperty(watch, 'format');
   return watch;
@@ -61,5 +61,5 @@ async function readSchedule(
   signal: AbortSignal,
 ): Promise<StoredSchedule | undefined> {
   const object = await readObject(s3, name, signal);
-  return object && readStored(storedScheduleSchema, object.text, `schedule "${name.key}"`);
+  return object && parseStoredJsonText(storedScheduleSchema, object.text, `schedule "${name.key}"`);
 }

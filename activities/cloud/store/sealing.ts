@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { parseStored } from '../../../domain/store/formats.ts';
+import { parseStoredDocument } from '../../../domain/store/formats.ts';
 import { TAG_PREFIX } from '../../../domain/resources/resource.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../../domain/store/keys.ts';
 import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
@@ -16,7 +16,7 @@ import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
 const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
 
 /** Text encrypted with AES-256-GCM and its KMS-encrypted data key. Reading it requires `kms:Decrypt`. */
-export const sealedSchema = z.strictObject({
+export const kmsEncryptedTextSchema = z.strictObject({
   algorithm: z.literal('AES-256-GCM'),
   /** The data key, encrypted by the KMS key. */
   dataKey: z.base64(),
@@ -24,15 +24,15 @@ export const sealedSchema = z.strictObject({
   authTag: z.base64(),
   ciphertext: z.base64(),
 });
-export type SealedText = z.infer<typeof sealedSchema>;
+export type KmsEncryptedText = z.infer<typeof kmsEncryptedTextSchema>;
 
 /** Encrypts a text with a new KMS data key. Decrypting requires the same `place`, the location where it is stored. */
-export async function seal(
+export async function encryptWithKmsDataKey(
   kms: KMSClient,
   text: string,
   place: string,
   signal: AbortSignal,
-): Promise<SealedText> {
+): Promise<KmsEncryptedText> {
   const { Plaintext, CiphertextBlob } = await generateDataKey(kms, place, signal);
   const key = Buffer.from(Plaintext ?? []);
   try {
@@ -53,13 +53,13 @@ export async function seal(
 }
 
 /** Decrypts the result of `seal`. `place` must be the same. */
-export async function unseal(
+export async function decryptWithKmsDataKey(
   kms: KMSClient,
   sealed: unknown,
   place: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const parts = parseStored(sealedSchema, sealed, `the encrypted content of "${place}"`);
+  const parts = parseStoredDocument(kmsEncryptedTextSchema, sealed, `the encrypted content of "${place}"`);
   const command = new DecryptCommand({
     CiphertextBlob: bytes.parse(parts.dataKey),
     EncryptionContext: { place },

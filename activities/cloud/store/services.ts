@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { parse } from '../../../domain/input/parse.ts';
-import { readStored } from '../../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../../domain/store/formats.ts';
 import {
   servicesRecordKey,
   servicesRecordSchema,
@@ -34,7 +34,7 @@ export async function readZoneServices(
   const key = servicesRecordKey(zone);
   const found = await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES);
   const stored: StoredServices | undefined = found && {
-    record: readStored(servicesRecordSchema, found.text, `record "${key}"`),
+    record: parseStoredJsonText(servicesRecordSchema, found.text, `record "${key}"`),
     etag: found.etag,
   };
   return { manifest, stored };

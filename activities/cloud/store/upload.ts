@@ -16,7 +16,7 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import { allPages } from '../../../domain/pagination.ts';
 import { fromCloudError, ignoreNotFound } from '../aws/errors.ts';
 import type { S3ObjectLocation } from './objects.ts';
-import { requiredField } from '../aws/tags.ts';
+import { requireAwsResponseField } from '../aws/tags.ts';
 
 export interface UploadOptions {
   readonly signal: AbortSignal;
@@ -52,7 +52,7 @@ export async function uploadStream(
   const { signal } = options;
   const begin = new CreateMultipartUploadCommand({ Bucket, Key, ChecksumAlgorithm: 'SHA256' });
   const { UploadId } = await s3.send(begin, { abortSignal: signal });
-  const upload = { Bucket, Key, UploadId: requiredField(UploadId, 'UploadId') };
+  const upload = { Bucket, Key, UploadId: requireAwsResponseField(UploadId, 'UploadId') };
   try {
     const sent = await sendParts(s3, upload, source, options);
     const complete = new CompleteMultipartUploadCommand({

@@ -112,16 +112,16 @@ async function list(output: Output, name: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
-  const { listZoneBackups, readZoneRetention } = await import('../../etcd/backups.ts');
-  const { retentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
+  const { listZoneBackups, readZoneBackupRetention } = await import('../../etcd/backups.ts');
+  const { previewRetentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
   const { zone } = await findZone(name, context);
   const [backups, retention] = await Promise.all([
     listZoneBackups(context, zone),
-    readZoneRetention(context, zone),
+    readZoneBackupRetention(context, zone),
   ]);
-  const { keep } = retentionAfterNextBackup(backups, retention);
+  const { keep } = previewRetentionAfterNextBackup(backups, retention);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
   const rows = backups.map((one) => [
     ...backupColumns(one),

@@ -73,8 +73,8 @@ async function list(output: Output): Promise<void> {
 }
 
 async function show(output: Output, id: string): Promise<void> {
-  const { showSchedule } = await import('../../operations/read-schedules.ts');
-  const details = await withTemporal(({ client }) => showSchedule(client, id));
+  const { getScheduleDetails } = await import('../../operations/read-schedules.ts');
+  const details = await withTemporal(({ client }) => getScheduleDetails(client, id));
   output.result({ format: 'schedule/1', ...details }, detailsText(details));
 }
 
@@ -123,10 +123,10 @@ async function trigger(output: Output, id: string, options: TriggerOptions): Pro
 
 async function remove(output: Output, id: string, { yes }: { yes?: boolean }): Promise<void> {
   const { removeSchedule } = await import('../../schedules/control-schedule.ts');
-  const { showSchedule } = await import('../../operations/read-schedules.ts');
+  const { getScheduleDetails } = await import('../../operations/read-schedules.ts');
   const { deleteScheduleCopy } = await import('../../schedules/stored-schedules.ts');
   await withTemporal(async ({ client, context }) => {
-    const { type, zone, everyMs } = await showSchedule(client, id);
+    const { type, zone, everyMs } = await getScheduleDetails(client, id);
     const question = `Remove schedule ${id} (${type} of ${zone}, every ${formatDuration(everyMs)})?`;
     await confirm(output, { question, yes });
     await deleteScheduleCopy(context, id);

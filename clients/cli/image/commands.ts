@@ -99,14 +99,14 @@ async function findImagesWithUsers(
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { findImage, listImages, findResourcesUsingImage } = await import('../../images/catalog.ts');
-  const { listManifests } = await import('../../zones/manifests.ts');
+  const { listZoneManifests } = await import('../../zones/manifests.ts');
   const context = loadContext();
   return withAws(context, async (aws) => {
     const images =
       idsOrNames === undefined
         ? await listImages(aws)
         : await Promise.all(idsOrNames.map((one) => findImage(aws, one)));
-    const manifests = await listManifests(aws, context.store.bucket);
+    const manifests = await listZoneManifests(aws, context.store.bucket);
     return Promise.all(
       images.map(async (one) => ({ ...one, users: await findResourcesUsingImage(aws, one, manifests) })),
     );

@@ -11,12 +11,12 @@ import type { MachineLogOptions } from '../../access/machine-logs.ts';
 import type { ZoneCredentials } from '../../access/credentials.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
-import { parseLogsSince } from '../shared/operation-options.ts';
+import { parseLogsSinceOption } from '../shared/operation-options.ts';
 
 const withLogOptions = (command: CliCommand): CliCommand =>
   command
     .option('--follow', 'stream new lines until Ctrl-C')
-    .option('--since <duration>', 'only lines newer than this, e.g. 10m or 2h', parseLogsSince)
+    .option('--since <duration>', 'only lines newer than this, e.g. 10m or 2h', parseLogsSinceOption)
     .option(
       '--tail <lines>',
       'number of recent lines to show (default: 100, or all with --since or --grep)',
@@ -119,12 +119,12 @@ async function nodeLogs(
 ): Promise<ExitCode | void> {
   const { streamMachineLogs } = await import('../../access/machine-logs.ts');
   const { withSsh } = await import('../../access/ssh.ts');
-  const { findRemovedInstance } = await import('../../access/removed-machines.ts');
+  const { findInstanceIdOfRemovedMachine } = await import('../../access/removed-machines.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
   const manifest = await findZone(name, context);
-  const machine = await findRemovedInstance(context, manifest, node);
+  const machine = await findInstanceIdOfRemovedMachine(context, manifest, node);
   if (machine !== undefined)
     return showStoredLogs(output, manifest, { machine, unit: options.unit }, options);
   return withSsh(manifest.zone, node, (connection) =>

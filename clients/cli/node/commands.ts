@@ -2,8 +2,8 @@
 import type { CliCommand } from '../shared/command.ts';
 import type { JoinScriptOptions } from '../../requests/join-script.ts';
 import type { JoinOptions } from '../../requests/node-join.ts';
-import type { RemoveOptions } from '../../requests/node-remove.ts';
-import type { ReplaceOptions } from '../../requests/node-replace.ts';
+import type { NodeRemoveOptions } from '../../requests/node-remove.ts';
+import type { NodeReplaceOptions } from '../../requests/node-replace.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { addNodeLogsCommand } from '../logs/commands.ts';
 import { parseWholeNumber } from '../shared/numbers.ts';
@@ -86,7 +86,7 @@ export function addNodeCommands(program: CliCommand): void {
       .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
       .description('drain a node and terminate its machine')
       .example('node remove zone03 worker-2'),
-    async (sources, zone: string, name: string, options: RemoveOptions) =>
+    async (sources, zone: string, name: string, options: NodeRemoveOptions) =>
       (await import('../../requests/node-remove.ts')).prepareNodeRemove(sources, zone, name, options),
   );
 
@@ -104,7 +104,7 @@ export function addNodeCommands(program: CliCommand): void {
       .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
       .description('join a new node, then drain and remove the old one')
       .example('node replace zone03 worker-2'),
-    async (sources, zone: string, name: string, options: ReplaceOptions) =>
+    async (sources, zone: string, name: string, options: NodeReplaceOptions) =>
       (await import('../../requests/node-replace.ts')).prepareNodeReplace(sources, zone, name, options),
   );
 }
@@ -112,12 +112,12 @@ export function addNodeCommands(program: CliCommand): void {
 async function list(output: Output, zone: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readMachines } = await import('../../overview/zone.ts');
-  const { PartialReader } = await import('../../overview/partial-reader.ts');
+  const { BestEffortReader } = await import('../../overview/partial-reader.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const { machinesTable, formatUnavailableSources } = await import('../../terminal/zone.ts');
   const context = loadContext();
   const manifest = await findZone(zone, context);
-  const reader = new PartialReader();
+  const reader = new BestEffortReader();
   const { machines } = await readMachines(context, manifest, reader);
   const { unseen } = reader;
   output.result(

@@ -1,9 +1,9 @@
 /** `zonewright op`: inspects and controls operations. This file holds the group, `op clean-up` and `op explain`. */
 import type { CliCommand } from '../shared/command.ts';
 import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
-import type { ExplainResult } from '../../operations/explain.ts';
+import type { OperationStatusWithSource } from '../../operations/explain.ts';
 import { commandAction } from '../../terminal/output.ts';
-import { addAbortCommand, addPauseOrResumeCommand, addDecideCommands } from './decide.ts';
+import { addAbortCommand, addPauseOrResumeCommand, addOperationDecisionCommands } from './decide.ts';
 import { addOpListCommands } from './list.ts';
 import { addOpShowCommand } from './show.ts';
 import { parseDuration } from '../shared/operation-options.ts';
@@ -14,7 +14,7 @@ export function addOpCommands(program: CliCommand): void {
   addOpListCommands(op);
   addOpShowCommand(op);
   addExplainCommand(op);
-  addDecideCommands(op);
+  addOperationDecisionCommands(op);
   for (const control of ['pause', 'resume'] as const) addPauseOrResumeCommand(op, control);
   addAbortCommand(op);
   addCleanUpCommand(op);
@@ -46,19 +46,19 @@ function addExplainCommand(op: CliCommand): void {
     .example('op explain roll-zone03-web')
     .action(
       commandAction(async (output, id: string) => {
-        const { explainText } = await import('../../terminal/explanation.ts');
+        const { formatExplainOutput } = await import('../../terminal/explanation.ts');
         const explained = await withTemporal((session) => explain(session, id));
-        output.result({ format: 'explanation/1', ...explained }, explainText(explained));
+        output.result({ format: 'explanation/1', ...explained }, formatExplainOutput(explained));
       }),
     );
 }
 
 /** Explains an operation's status. Reads its record in the zone store if Temporal has deleted its history. */
-async function explain(session: TemporalSession, id: string): Promise<ExplainResult> {
+async function explain(session: TemporalSession, id: string): Promise<OperationStatusWithSource> {
   const { explainOperation } = await import('../../operations/explain.ts');
-  const { withRecordFallback } = await import('../../operations/history.ts');
-  const { explanationOfRecord } = await import('../../operations/records.ts');
-  const found = await withRecordFallback(session, id, explainOperation(session.client, id));
+  const { withStoredOperationFallback } = await import('../../operations/history.ts');
+  const { operationStatusFromRecord } = await import('../../operations/records.ts');
+  const found = await withStoredOperationFallback(session, id, explainOperation(session.client, id));
   if (!('workflowId' in found)) return found;
-  return { explanation: explanationOfRecord(found), from: 'record', unpolled: [] };
+  return { explanation: operationStatusFromRecord(found), from: 'record', unpolled: [] };
 }

@@ -19,7 +19,7 @@ interface DecideOptions {
   readonly reason: string;
 }
 
-export function addDecideCommands(op: CliCommand): void {
+export function addOperationDecisionCommands(op: CliCommand): void {
   withQuestion(
     op
       .command('decide')
@@ -33,11 +33,15 @@ export function addDecideCommands(op: CliCommand): void {
         decide(output, id, choice, options),
       ),
     );
-  for (const choice of SHORTHANDS) addChoiceCommand(op, choice);
+  for (const choice of SHORTHANDS) addDecisionShortcutCommand(op, choice);
 }
 
 /** Adds `op <choice> <operation>`, short for `op decide <operation> <choice>`. */
-export const addChoiceCommand = (op: CliCommand, choice: string, settings: CommandOptions = {}): CliCommand =>
+export const addDecisionShortcutCommand = (
+  op: CliCommand,
+  choice: string,
+  settings: CommandOptions = {},
+): CliCommand =>
   withQuestion(op.command(choice, settings).argument('<operation>', 'operation id'))
     .description(`answer an operation's open question with "${choice}"`)
     .example(`op ${choice} roll-zone03-web`)

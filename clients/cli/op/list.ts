@@ -8,7 +8,7 @@ import { TASK_QUEUES } from '../../../domain/queues.ts';
 import { printableJson } from '../../../domain/text/printable.ts';
 import { parsePositiveDurationMs } from '../../duration.ts';
 import type { OperationFilter, OperationSummary } from '../../operations/operations.ts';
-import { cellText, cutToColumns } from '../../terminal/columns.ts';
+import { toSingleLineCell, cutToColumns } from '../../terminal/columns.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
 import { operationDisplayId, operationDurationText } from './show.ts';
@@ -87,7 +87,7 @@ const rowOf = (one: OperationSummary): string[] => [
   one.actor ?? '',
   one.startedAt.slice(0, 19),
   operationDurationText(one),
-  cutToColumns(cellText(one.headline ?? ''), 70),
+  cutToColumns(toSingleLineCell(one.headline ?? ''), 70),
 ];
 
 async function list(

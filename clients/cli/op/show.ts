@@ -53,9 +53,9 @@ async function show(
   options: ShowOptions,
 ): Promise<ExitCode> {
   const { describeOperation } = await import('../../operations/operations.ts');
-  const { withRecordFallback } = await import('../../operations/history.ts');
+  const { withStoredOperationFallback } = await import('../../operations/history.ts');
   const { client } = session;
-  const operation = await withRecordFallback(session, name, describeOperation(client, name));
+  const operation = await withStoredOperationFallback(session, name, describeOperation(client, name));
   if ('workflowId' in operation) return showRecord(output, operation);
   if (options.follow === true || options.wait !== undefined) {
     const { followOperation } = await import('../../terminal/follow.ts');
@@ -85,14 +85,14 @@ async function showKnown(
 async function showOpen({ client }: TemporalSession, output: Output, operation: OperationSummary) {
   const { pollOperation } = await import('../../operations/explain.ts');
   const { formatStartedBy } = await import('../../terminal/explanation.ts');
-  const { formatUnpolledQueueWarning, waitLines } = await import('../../terminal/screen.ts');
+  const { formatUnpolledQueueWarning, formatOperationWaitLines } = await import('../../terminal/screen.ts');
   const { id, runId } = operation;
   const { progress, explanation, unpolled } = await pollOperation(client, id, undefined, runId);
   const noWorker = 'No Temporal worker is responding; "zonewright op explain" shows the last reported status';
   const lines = progress === undefined ? [noWorker] : tree(progress.steps, output);
   if (explanation !== undefined) {
     lines.unshift(formatStartedBy(explanation));
-    lines.push(...waitLines(explanation));
+    lines.push(...formatOperationWaitLines(explanation));
   }
   lines.push(...unpolled.map(formatUnpolledQueueWarning));
   output.result(
@@ -109,15 +109,19 @@ async function showOpen({ client }: TemporalSession, output: Output, operation: 
 
 async function showEnded(session: TemporalSession, output: Output, operation: OperationSummary) {
   const { explainOperation, queryFinalProgress } = await import('../../operations/explain.ts');
-  const { tryReadRecord } = await import('../../operations/history.ts');
-  const { decisionLines, formatOperationResult, formatStartedBy } =
-    await import('../../terminal/explanation.ts');
+  const { tryReadOperationRecord } = await import('../../operations/history.ts');
+  const {
+    answeredQuestionLines: answeredQuestionLines,
+    formatOperationResult,
+    formatStartedBy,
+  } = await import('../../terminal/explanation.ts');
   const { id, runId } = operation;
   const [progress, { explanation, result }] = await Promise.all([
     queryFinalProgress(session.client, id, runId),
     explainOperation(session.client, id, runId),
   ]);
-  const found = progress === undefined ? await tryReadRecord(session, operation.operation) : undefined;
+  const found =
+    progress === undefined ? await tryReadOperationRecord(session, operation.operation) : undefined;
   const record = found instanceof Error ? undefined : found;
   const steps = progress?.steps ?? record?.steps;
   const noWorker = `No Temporal worker is responding, and ${found instanceof Error ? `the operation's record cannot be read: ${found.message}` : 'the operation has no record in the zone store'}`;
@@ -136,9 +140,13 @@ async function showEnded(session: TemporalSession, output: Output, operation: Op
       ...failed,
       ...(result === undefined ? {} : { result }),
     },
-    [headline(operation), formatStartedBy(explanation), ...lines, ...decisionLines(explanation), ...end].join(
-      '\n',
-    ),
+    [
+      headline(operation),
+      formatStartedBy(explanation),
+      ...lines,
+      ...answeredQuestionLines(explanation),
+      ...end,
+    ].join('\n'),
   );
   return EXIT.done;
 }
@@ -156,15 +164,16 @@ const HISTORY_EXPIRED = 'read from the zone store: Temporal no longer has this o
 const NO_WORKER = 'read from the zone store: no Temporal worker is responding';
 
 async function showRecord(output: Output, record: OperationRecord): Promise<ExitCode> {
-  const { explanationOfRecord, summaryOfRecord } = await import('../../operations/records.ts');
-  const { decisionLines, formatStartedBy } = await import('../../terminal/explanation.ts');
-  const operation = summaryOfRecord(record);
-  const explanation = explanationOfRecord(record);
+  const { operationStatusFromRecord, operationSummaryFromRecord } =
+    await import('../../operations/records.ts');
+  const { answeredQuestionLines, formatStartedBy } = await import('../../terminal/explanation.ts');
+  const operation = operationSummaryFromRecord(record);
+  const explanation = operationStatusFromRecord(record);
   const lines = [
     headline(operation),
     formatStartedBy(explanation),
     ...tree(record.steps, output),
-    ...decisionLines(explanation),
+    ...answeredQuestionLines(explanation),
     HISTORY_EXPIRED,
   ];
   if (record.error !== undefined) lines.push(`error: ${printableMessage(record.error)}`);

@@ -4,10 +4,14 @@ import { join } from 'node:path';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import { startLoad, type LoadGenerator, type LoadReport } from '../../../sandbox/load/load.ts';
-import { mergeLoadReports } from '../../../sandbox/load/merge-reports.ts';
+import {
+  startHttpLoadGenerator,
+  type LoadGenerator,
+  type LoadTestReport,
+} from '../../../sandbox/load/load.ts';
+import { mergeLoadTestReports } from '../../../sandbox/load/merge-reports.ts';
 import { formatDuration } from '../../terminal/output.ts';
-import { commandLine, commandList, displayPath } from '../shell/invocation.ts';
+import { commandLine, formatCommandsWithComments, displayPath } from '../shell/invocation.ts';
 import type { CommandResult, DemoNarrator } from './narrator.ts';
 
 const SERVICES = join(CODE_ROOT, 'examples/services.yml');
@@ -28,7 +32,7 @@ export interface DemoResult {
   readonly code: ExitCode;
   /** The JSON document of each command that ran, by the command's name. */
   readonly results: Readonly<Record<string, unknown>>;
-  readonly load?: LoadReport;
+  readonly load?: LoadTestReport;
 }
 
 interface Chapter {
@@ -110,7 +114,7 @@ export async function runDemoOperations(
   home: string,
 ): Promise<DemoResult> {
   const results: Record<string, unknown> = {};
-  const reports: LoadReport[] = [];
+  const reports: LoadTestReport[] = [];
   let code: ExitCode = EXIT.done;
   for (const { title, args, underLoad } of chapters(zone, home)) {
     narrator.print(`\n── ${title}\n$ ${commandLine(args)}`);
@@ -131,14 +135,14 @@ export async function runDemoOperations(
     narrator.print(`  ${name}: ${took}`);
     if (code !== EXIT.done) break;
   }
-  const load = mergeLoadReports(reports);
+  const load = mergeLoadTestReports(reports);
   return { code, results, ...(load === undefined ? {} : { load }) };
 }
 
 export const indentLines = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');
 
 function sendRequests({ border, domain }: DemoZone): LoadGenerator {
-  return startLoad({
+  return startHttpLoadGenerator({
     url: `http://${border}/`,
     host: `${DEMO_SERVICE}.${domain}`,
     rate: REQUESTS_PER_SECOND,
@@ -146,7 +150,7 @@ function sendRequests({ border, domain }: DemoZone): LoadGenerator {
   });
 }
 
-function loadText({ sent, failed, errors, answers, latency }: LoadReport): string {
+function loadText({ sent, failed, errors, answers, latency }: LoadTestReport): string {
   const causes = failed > 0 ? ` (${counts(errors)})` : '';
   return `${sent} requests, ${failed} failed${causes}; answered by ${counts(byVersion(answers))}; p50 ${latency.p50} ms, p99 ${latency.p99} ms`;
 }
@@ -166,7 +170,7 @@ function byVersion(answers: Readonly<Record<string, number>>): Record<string, nu
   return sum;
 }
 
-export interface ClosingHintOptions {
+export interface DemoNextStepsOptions {
   readonly temporalUi: string;
   /** Whether the example service runs in the zone. */
   readonly hasService: boolean;
@@ -175,9 +179,9 @@ export interface ClosingHintOptions {
 }
 
 /** Commands to try in the zone that the demo leaves running. */
-export function closingHints(
+export function formatDemoNextSteps(
   { zone, domain, border, allowsSsh }: DemoZone,
-  options: ClosingHintOptions,
+  options: DemoNextStepsOptions,
 ): string {
   const { temporalUi, hasService, userContext = 'sandbox' } = options;
   const hints: [applies: boolean, command: string, comment: string][] = [
@@ -198,7 +202,9 @@ export function closingHints(
     '',
     `${domain} keeps running. The Temporal UI shows every workflow: ${temporalUi}`,
     process.env['SUDO_USER'] === undefined ? 'Try:' : 'Try, in a root shell:',
-    ...commandList(hints.filter(([applies]) => applies).map(([, command, comment]) => [command, comment])),
+    ...formatCommandsWithComments(
+      hints.filter(([applies]) => applies).map(([, command, comment]) => [command, comment]),
+    ),
   ].join('\n');
 }
 

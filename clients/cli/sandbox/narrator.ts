@@ -5,7 +5,7 @@ import type { FollowedOperation } from '../../terminal/presenter.ts';
 import { SummaryScreen } from '../../terminal/summary-screen.ts';
 
 /** Runs a command line and sends what it prints to `output`. */
-export type RunCommand = (output: Output, args: readonly string[]) => Promise<ExitCode>;
+export type DemoCommandRunner = (output: Output, args: readonly string[]) => Promise<ExitCode>;
 
 export interface CommandResult {
   readonly code: ExitCode;
@@ -16,16 +16,16 @@ export interface CommandResult {
 
 export interface DemoNarratorOptions {
   readonly verbose: boolean;
-  readonly run: RunCommand;
+  readonly run: DemoCommandRunner;
 }
 
 /** After the demo has printed nothing for this long, it prints its current status. */
-export const MAX_SILENCE_MS = 20_000;
+export const DEMO_STATUS_INTERVAL_MS = 20_000;
 
 export class DemoNarrator {
   readonly verbose: boolean;
   readonly #output: Output;
-  readonly #run: RunCommand;
+  readonly #run: DemoCommandRunner;
   readonly #began = performance.now();
   #silence: NodeJS.Timeout | undefined;
   #status: string | undefined;
@@ -101,6 +101,6 @@ export class DemoNarrator {
     this.#silence = setTimeout(() => {
       if (this.#status !== undefined) this.#output.progress(`  … ${this.#status} (at ${this.elapsed()})`);
       this.#watchSilence();
-    }, MAX_SILENCE_MS).unref();
+    }, DEMO_STATUS_INTERVAL_MS).unref();
   }
 }

@@ -10,7 +10,7 @@ import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { ToolProgress } from '../../../toolchain/index.ts';
 import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
 import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
-import type { DemoNarrator, RunCommand } from './narrator.ts';
+import type { DemoNarrator, DemoCommandRunner } from './narrator.ts';
 import { runCommand } from '../run.ts';
 import { runInterruptible } from './commands.ts';
 
@@ -45,7 +45,7 @@ const AWS_SPEED = 5;
  * @param build returns a new command tree; the demo needs one for each command line that it runs
  */
 export function addStartCommand(program: CliCommand, build: () => CliCommand): void {
-  const run: RunCommand = (output, args) => runCommand(build(), args, output);
+  const run: DemoCommandRunner = (output, args) => runCommand(build(), args, output);
   program
     .command('start')
     .option('--once', 'stop the sandbox when the demo ends')
@@ -58,7 +58,11 @@ export function addStartCommand(program: CliCommand, build: () => CliCommand): v
     .action(commandAction((output, options: StartCommandOptions) => start(output, options, run)));
 }
 
-async function start(output: Output, options: StartCommandOptions, run: RunCommand): Promise<ExitCode> {
+async function start(
+  output: Output,
+  options: StartCommandOptions,
+  run: DemoCommandRunner,
+): Promise<ExitCode> {
   const { once = false, verbose = false, file = EXAMPLE } = options;
   const { DemoNarrator } = await import('./narrator.ts');
   const narrator = new DemoNarrator(output, { verbose, run });
@@ -128,12 +132,16 @@ async function printHints({ narrator, options, userContext }: Demo, manifest: Zo
   if (options.once === true) return;
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readZoneState } = await import('../../services/zone-state.ts');
-  const { closingHints, demoZoneOf, DEMO_SERVICE } = await import('./demo.ts');
+  const { formatDemoNextSteps, demoZoneOf, DEMO_SERVICE } = await import('./demo.ts');
   const context = loadContext();
   const { recorded } = await readZoneState(context, manifest.zone);
   const temporalUi = context.temporal.ui ?? '';
   narrator.print(
-    closingHints(demoZoneOf(manifest), { temporalUi, hasService: DEMO_SERVICE in recorded, userContext }),
+    formatDemoNextSteps(demoZoneOf(manifest), {
+      temporalUi,
+      hasService: DEMO_SERVICE in recorded,
+      userContext,
+    }),
   );
 }
 
@@ -146,7 +154,7 @@ async function printHints({ narrator, options, userContext }: Demo, manifest: Zo
 async function ensureUp(demo: Demo): Promise<void> {
   const { narrator, options } = demo;
   const { getSandboxStatus } = await import('../../../sandbox/status.ts');
-  const { assertHostRequirements, readHostFacts } = await import('../../../sandbox/preflight.ts');
+  const { assertHostRequirements, readLocalSystemInfo } = await import('../../../sandbox/preflight.ts');
   const { state, home, processes } = await getSandboxStatus();
   const wasRunning = processes.some(({ alive }) => alive);
   if (options.once === true && wasRunning) {
@@ -161,7 +169,7 @@ async function ensureUp(demo: Demo): Promise<void> {
   }
   if (state === 'up') return;
   // Check the prerequisites first, to avoid useless downloads on a machine that cannot run the sandbox.
-  assertHostRequirements(await readHostFacts(home), home);
+  assertHostRequirements(await readLocalSystemInfo(home), home);
   narrator.print(
     `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
   );
@@ -239,11 +247,11 @@ async function prepareRecipe(
 async function activeZone({ spec }: LoadedZoneSpec): Promise<ZoneManifest | undefined> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { readManifest } = await import('../../zones/manifests.ts');
+  const { readZoneManifest } = await import('../../zones/manifests.ts');
   const { zoneName } = await import('../../../domain/zone/spec/zone-names.ts');
   const context = loadContext();
   const manifest = await withAws(context, (aws) =>
-    readManifest(aws, context.store.bucket, zoneName(spec.zone)),
+    readZoneManifest(aws, context.store.bucket, zoneName(spec.zone)),
   );
   return manifest?.state === 'active' ? manifest : undefined;
 }

@@ -18,7 +18,7 @@ export function addDashboardCommand(program: CliCommand, buildProgram: () => Cli
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { serveDashboard } = await import('../../dashboard/serve.ts');
         loadContext(); // Without a context, fail now instead of on every page.
-        const { server, url } = await serveDashboard(inProcessRunner(buildProgram), port);
+        const { server, url } = await serveDashboard(createInProcessCliRunner(buildProgram), port);
         output.result({ format: 'dashboard/1', url }, url);
         await waitForShutdownSignal();
         server.close();
@@ -28,7 +28,7 @@ export function addDashboardCommand(program: CliCommand, buildProgram: () => Cli
 }
 
 /** Returns a function that runs a command in this process and captures its output. */
-export const inProcessRunner =
+export const createInProcessCliRunner =
   (buildProgram: () => CliCommand): CliCommandRunner =>
   async (...args) => {
     let document: Document | undefined;

@@ -47,7 +47,7 @@ async function versions(output: Output): Promise<ExitCode> {
 
 async function promote(output: Output, version: string): Promise<ExitCode> {
   const { workerVersions } = await import('../../../connections/deployments.ts');
-  const { promoteVersion } = await import('../../../connections/version-changes.ts');
+  const { promoteWorkerVersion } = await import('../../../connections/version-changes.ts');
   return withTemporal(async ({ client }) => {
     const known = await workerVersions(client);
     const found = known.versions;
@@ -59,7 +59,7 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
             : 'a running Temporal worker; start one with "zonewright worker"',
       });
     }
-    if (!(await promoteVersion(client, version, known))) {
+    if (!(await promoteWorkerVersion(client, version, known))) {
       throw new ClientError(
         EXIT.refused,
         `Cannot promote version "${version}": none of its Temporal workers is running`,

@@ -1,16 +1,19 @@
 /** `zonewright service`: the commands that change a zone's services. The read-only ones are in `inspect.ts`. */
 import type { CliCommand } from '../shared/command.ts';
-import type { ApplyOptions } from '../../requests/apply-services.ts';
+import type { ApplyServicesOptions } from '../../requests/apply-services.ts';
 import type { RollFlags } from '../../requests/roll-options.ts';
 import type { RollingUpdateOptions } from '../../requests/rolling-service-update.ts';
 import { parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
-import type { PrepareOperation } from '../shared/perform.ts';
+import type { OperationRequestBuilder } from '../shared/perform.ts';
 import { addReadOnlyServiceCommands } from './inspect.ts';
 import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
 import { parseCount, parseCountOrPercent } from '../shared/numbers.ts';
 
-const apply: PrepareOperation<[file: string, options: ApplyOptions]> = async (sources, file, options) =>
-  (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, options);
+const apply: OperationRequestBuilder<[file: string, options: ApplyServicesOptions]> = async (
+  sources,
+  file,
+  options,
+) => (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, options);
 
 const withRollOptions = (command: CliCommand): CliCommand =>
   command

@@ -3,12 +3,12 @@ import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { displayedSpecDifferences } from '../../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
-import { instancesText } from '../../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
-import { warnUnreadable } from '../../unreadable.ts';
+import { warnUnreadableDocument } from '../../unreadable.ts';
 import { addServiceLogsCommand } from '../logs/commands.ts';
 
 export function addReadOnlyServiceCommands(service: CliCommand): void {
@@ -90,7 +90,9 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
   const { readZoneState, readZoneStates } = await import('../../services/zone-state.ts');
   const context = loadContext();
   const states =
-    zone === undefined ? await readZoneStates(context, warnUnreadable) : [await readZoneState(context, zone)];
+    zone === undefined
+      ? await readZoneStates(context, warnUnreadableDocument)
+      : [await readZoneState(context, zone)];
   const services = states.flatMap((state) =>
     Object.entries(state.recorded).map(([name, recorded]) => summary(state, name, recorded)),
   );
@@ -112,7 +114,7 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
 const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService) => ({
   zone,
   service,
-  instances: recorded.generations.map((one) => instancesText(service, one)).join(' and '),
+  instances: recorded.generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
   version: recorded.version,
   images: recorded.spec.containers.map(({ image }) => image),
   changedAt: recorded.at,

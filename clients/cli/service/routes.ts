@@ -9,12 +9,12 @@ import type {
 } from '../../../domain/discovery/values.ts';
 import { readZoneState } from '../../services/zone-state.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
-import { queryDiscovery } from '../../zones/inspect.ts';
+import { queryServiceDiscoveryState } from '../../zones/inspect.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>
   withTemporal(async ({ client, context }) => {
     const { zone, domain } = await readZoneState(context, name);
-    const found = await queryDiscovery(client, zone);
+    const found = await queryServiceDiscoveryState(client, zone);
     if (found === undefined) {
       throw new ClientError(
         EXIT.failed,
@@ -24,12 +24,12 @@ export const printRoutes = (output: Output, name: string | undefined): Promise<E
         },
       );
     }
-    output.result({ format: 'routes/1', zone, ...found }, routesText(domain, found));
+    output.result({ format: 'routes/1', zone, ...found }, formatZoneRoutes(domain, found));
     return EXIT.done;
   });
 
 /** Formats a zone's routes, routers and certificates. Problems come last, where they are easiest to see. */
-export function routesText(domain: string, state: DiscoveryState): string {
+export function formatZoneRoutes(domain: string, state: DiscoveryState): string {
   const { services, routers, nodeRouters, frozen, problems, certificates = {} } = state;
   const rows = Object.entries(services).map(([service, view]) => [
     service,

@@ -1,7 +1,7 @@
 /** `zonewright secret`: manages encrypted values that services receive as files. */
 import type { CliCommand } from '../shared/command.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
-import { warnUnreadable } from '../../unreadable.ts';
+import { warnUnreadableDocument } from '../../unreadable.ts';
 
 const NAME = 'secret name, as listed under "secrets" in a service';
 
@@ -58,8 +58,8 @@ async function list(output: Output): Promise<void> {
   const { findSecretConsumers } = await import('../../secrets/users.ts');
   const context = loadContext();
   const [stored, users] = [
-    await readSecrets(context, await listSecretNames(context), warnUnreadable),
-    await findSecretConsumers(context, warnUnreadable),
+    await readSecrets(context, await listSecretNames(context), warnUnreadableDocument),
+    await findSecretConsumers(context, warnUnreadableDocument),
   ];
   const secrets = Object.entries(stored).map(([name, { values }]) => ({
     name,

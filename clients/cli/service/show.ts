@@ -1,7 +1,7 @@
 /** `zonewright service show`: prints a service's URLs and the health of its instances. */
 import { ClientError } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
-import { instancesText, type InstanceState } from '../../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange, type InstanceState } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { secretMountPath } from '../../../domain/services/spec/secrets.ts';
 import { serviceUrls } from '../../../domain/services/state/urls.ts';
@@ -43,7 +43,7 @@ interface ServiceDetails {
 
 function serviceText({ service, domain, recorded, urls, instances }: ServiceDetails): string {
   const { generations, version, operation, at, spec, definition } = recorded;
-  const known = generations.map((one) => instancesText(service, one)).join(' and ');
+  const known = generations.map((one) => formatServiceInstanceRange(service, one)).join(' and ');
   return [
     `${service} of ${domain}: ${known}, version ${version}`,
     `URLs       ${urls.length > 0 ? urls.join('\n           ') : 'none (internal only)'}`,

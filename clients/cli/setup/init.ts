@@ -6,7 +6,7 @@ import { ClientError, EXIT } from '../../../connections/errors.ts';
 import type { Project } from '../../project/create-project.ts';
 import type { ProjectOptions } from '../../project/settings.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
-import { commandLine, commandList, commandName, displayPath } from '../shell/invocation.ts';
+import { commandLine, formatCommandsWithComments, commandName, displayPath } from '../shell/invocation.ts';
 
 type InitOptions = Partial<ProjectOptions> & { readonly sandbox?: true };
 
@@ -141,7 +141,7 @@ const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): [string, string][
 
 const sandboxSteps = (project: Project): string[] => [
   'Next steps, as root on Linux:',
-  ...commandList([
+  ...formatCommandsWithComments([
     [commandLine(['sandbox', 'up']), 'start the sandbox, unless it is running'],
     [`export ZONEWRIGHT_CONTEXT=${project.context}`, 'use the sandbox in this shell'],
     ...zoneSteps(project),
@@ -151,7 +151,7 @@ const sandboxSteps = (project: Project): string[] => [
 const awsSteps = (project: Project): string[] => [
   'Check "temporal" and "zoneProxy" in the context: zones need a Temporal server, and a zone proxy',
   'that has a TLS certificate and can be reached from AWS. Next steps (details in docs/aws.md):',
-  ...commandList([
+  ...formatCommandsWithComments([
     [commandLine(['context', 'use', project.context]), 'select the context'],
     [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
     [commandLine(['worker']), 'keep running: executes the workflows'],

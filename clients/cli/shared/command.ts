@@ -40,13 +40,13 @@ export class CliCommand extends Command {
   // `addHelpText` would write the examples separately, and `--help --json` would print two documents.
   override helpInformation(context?: HelpContext): string {
     const help = super.helpInformation(context);
-    const lines = exampleLines(this.examples()).map((line) => (line === '' ? '' : `  ${line}`));
+    const lines = formatCommandExamples(this.examples()).map((line) => (line === '' ? '' : `  ${line}`));
     return lines.length === 0 ? help : `${help}\nExamples:\n${lines.join('\n')}\n`;
   }
 }
 
 /** Formats examples as lines of a shell script, each below its comment. */
-export const exampleLines = (examples: readonly CommandExample[]): string[] =>
+export const formatCommandExamples = (examples: readonly CommandExample[]): string[] =>
   examples.flatMap(({ args, comment }, index) => [
     ...(index === 0 ? [] : ['']),
     ...(comment === undefined ? [] : [`# ${comment}`]),

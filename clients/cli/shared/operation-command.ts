@@ -2,24 +2,24 @@
 import type { CliCommand } from './command.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { withStartOptions, type StartOptions } from './operation-options.ts';
-import type { PrepareOperation } from './perform.ts';
+import type { OperationRequestBuilder } from './perform.ts';
 
 /** Makes a command start the operation that `prepare` builds, and adds the common options such as `--plan`. */
 export const setStartOperationAction = <A extends readonly unknown[]>(
   command: CliCommand,
-  prepare: PrepareOperation<A>,
+  prepare: OperationRequestBuilder<A>,
 ): CliCommand => setAction(withStartOptions(command), prepare, (args) => args.at(-1) as StartOptions);
 
 /** Makes a command print the plan of the operation that `prepare` builds, without starting it. */
 export const setPrintPlanAction = <A extends readonly unknown[]>(
   command: CliCommand,
-  prepare: PrepareOperation<A>,
+  prepare: OperationRequestBuilder<A>,
 ): CliCommand =>
   setAction(command, prepare, (args) => ({ plan: true, svg: (args.at(-1) as StartOptions).svg }));
 
 const setAction = <A extends readonly unknown[]>(
   command: CliCommand,
-  prepare: PrepareOperation<A>,
+  prepare: OperationRequestBuilder<A>,
   optionsOf: (args: A) => StartOptions,
 ): CliCommand =>
   command.action(

@@ -57,4 +57,4 @@ export const parseDurationOrZero = (text: string): number =>
   parseDurationOrZeroMs(text) ?? parseDuration(text);
 
 /** Parses `--since` for logs, capped at 50 years because journalctl rejects times before 1970. */
-export const parseLogsSince = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);
+export const parseLogsSinceOption = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);

@@ -7,9 +7,9 @@ import type { OperationRequest } from '../../requests/request.ts';
 import type { RequestDependencies } from '../../requests/sources.ts';
 import { parseStartOptions } from '../../requests/start-options.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
-import { deprecatedOutcomesFields, deprecatedScheduleFields } from '../../terminal/deprecated-fields.ts';
+import { deprecatedNodeJoinFields, deprecatedScheduleFields } from '../../terminal/deprecated-fields.ts';
 import { formatDuration, type Output } from '../../terminal/output.ts';
-import { approvePlans, startAndFollow, type CliInvocation } from './run-operation.ts';
+import { approvePlans, startAndFollowOperation, type CliInvocation } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';
 import { toolResolver } from './tools.ts';
 
@@ -17,7 +17,7 @@ import { toolResolver } from './tools.ts';
 export type OperationRequests = OperationRequest | readonly OperationRequest[];
 
 /** Builds an operation request from a command's arguments and options. It must have no side effects. */
-export type PrepareOperation<A extends readonly unknown[]> = (
+export type OperationRequestBuilder<A extends readonly unknown[]> = (
   sources: RequestDependencies,
   ...args: A
 ) => Promise<OperationRequests>;
@@ -44,7 +44,7 @@ export async function performOperation(
       return EXIT.done;
     }
     await approvePlans(invocation, requests);
-    return reportOutcome(output, await startAndFollow(invocation, only), options, (result) =>
+    return reportOutcome(output, await startAndFollowOperation(invocation, only), options, (result) =>
       only.done(result),
     );
   });
@@ -88,13 +88,13 @@ async function performAll(
   };
   let code: ExitCode = EXIT.done;
   for (const request of requests) {
-    const outcome = await startAndFollow(invocation, request);
+    const outcome = await startAndFollowOperation(invocation, request);
     const ended = reportOutcome(collector, outcome, options, (result) => request.done(result));
     if (code === EXIT.done) code = ended;
     if (outcome.state === 'failed') break;
   }
   const types = requests.map(({ type }) => type);
-  const deprecated = deprecatedOutcomesFields(types, documents);
+  const deprecated = deprecatedNodeJoinFields(types, documents);
   output.result({ format: 'outcomes/1', operations: documents, ...deprecated }, texts.join('\n'));
   return code;
 }

@@ -34,7 +34,7 @@ export async function approvePlans(
 }
 
 /** Starts an approved operation and follows it. Bakes its image first if necessary. */
-export async function startAndFollow<T extends OperationType>(
+export async function startAndFollowOperation<T extends OperationType>(
   invocation: CliInvocation,
   request: OperationRequest<T>,
 ): Promise<FollowOutcome<OperationResult<T>>> {
@@ -42,11 +42,14 @@ export async function startAndFollow<T extends OperationType>(
   if (request.needs !== undefined) {
     const { bake, then } = request.needs;
     // The next operation needs the image, so `--detach` applies only after the bake.
-    const baked = await startAndFollow({ ...invocation, options: { ...options, detach: false } }, bake);
+    const baked = await startAndFollowOperation(
+      { ...invocation, options: { ...options, detach: false } },
+      bake,
+    );
     if (baked.state !== 'done') return baked;
     const next = then(baked.result);
     await approvePlans(invocation, [next]);
-    return startAndFollow(invocation, next);
+    return startAndFollowOperation(invocation, next);
   }
   const client = await sources.temporal();
   const { followOperation } = await import('../../terminal/follow.ts');

@@ -190,11 +190,11 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   zone: async () => {
     const { withAws } = await import('../../../connections/aws.ts');
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { listManifests } = await import('../../zones/manifests.ts');
+    const { listZoneManifests } = await import('../../zones/manifests.ts');
     const context = loadContext();
     // A warning would garble the shell's completion.
     const manifests = await withAws(context, (aws) =>
-      listManifests(aws, context.store.bucket, () => undefined),
+      listZoneManifests(aws, context.store.bucket, () => undefined),
     );
     return manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
   },

@@ -56,7 +56,9 @@ export const commandLine = (args: readonly string[], name: string = commandName(
   [name, ...args.map(quoteShellWord)].join(' ');
 
 /** Formats commands as indented lines, each followed by its explanation as an aligned shell comment. */
-export function commandList(rows: ReadonlyArray<readonly [command: string, comment: string]>): string[] {
+export function formatCommandsWithComments(
+  rows: ReadonlyArray<readonly [command: string, comment: string]>,
+): string[] {
   const width = Math.max(...rows.map(([command]) => command.length));
   return rows.map(([command, comment]) => `  ${command.padEnd(width)}  # ${comment}`);
 }

@@ -5,7 +5,7 @@ import { formatTable, commandAction, type Output } from '../../terminal/output.t
 import { addZoneLogsCommand } from '../logs/commands.ts';
 import { parsePercent } from '../shared/numbers.ts';
 import { parseDurationOrZero } from '../shared/operation-options.ts';
-import type { PrepareOperation } from '../shared/perform.ts';
+import type { OperationRequestBuilder } from '../shared/perform.ts';
 import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
 import { addAccessCommands } from './access.ts';
 import { addHealthCommands } from './health.ts';
@@ -17,7 +17,7 @@ const FILE = 'zone file';
 export function addZoneCommands(program: CliCommand): void {
   const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
 
-  const create: PrepareOperation<[file: string]> = async (sources, file) =>
+  const create: OperationRequestBuilder<[file: string]> = async (sources, file) =>
     (await import('../../requests/create-zone.ts')).prepareCreateZone(sources, file);
 
   setPrintPlanAction(

@@ -2,7 +2,7 @@
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { expiryProblems } from '../../../domain/pki/expiry.ts';
-import type { MachineRelease } from '../../../domain/zone/state/releases.ts';
+import type { MachineZonewrightVersion } from '../../../domain/zone/state/releases.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
@@ -37,8 +37,8 @@ export function addHealthCommands(zone: CliCommand): void {
 async function health(output: Output, name: string): Promise<ExitCode> {
   const { findActiveZone } = await import('../../zones/find-zone.ts');
   const { queryZoneHealth } = await import('../../zones/inspect.ts');
-  const { readMachineReleases } = await import('../../overview/zone.ts');
-  const { PartialReader } = await import('../../overview/partial-reader.ts');
+  const { tryListMachineSoftwareVersions } = await import('../../overview/zone.ts');
+  const { BestEffortReader } = await import('../../overview/partial-reader.ts');
   const { machineReleaseTableLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
@@ -48,7 +48,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
     const { zone, domain } = manifest;
     const [found, releases, certificates] = await Promise.all([
       queryZoneHealth(client, manifest),
-      readMachineReleases(context, manifest, new PartialReader()),
+      tryListMachineSoftwareVersions(context, manifest, new BestEffortReader()),
       readZoneCertificates(context, manifest),
     ]);
     const expired = expiryProblems(certificates, 'expired');
@@ -77,17 +77,19 @@ async function health(output: Output, name: string): Promise<ExitCode> {
 async function unreachableError(
   zone: string,
   domain: string,
-  releases: readonly MachineRelease[],
+  releases: readonly MachineZonewrightVersion[],
   expired: readonly string[],
 ): Promise<ClientError> {
-  const { migrateCommand } = await import('../../../domain/zone/state/border-needs.ts');
+  const { zoneMigrationCommandLine } = await import('../../../domain/zone/state/border-needs.ts');
   const borders = releases.filter(({ role }) => role === 'border');
   const old = borders.find(({ activities }) => activities?.includes('cluster.watch') !== true);
   const running = borders.map(({ machine, release }) => `; ${machine} runs zonewright ${release}`).join('');
   const reason = old
     ? 'its border runs an image that is too old to report health'
     : "the zone's Temporal worker is not responding";
-  const expected = old ? `a newer border: run "${migrateCommand(zone)}"` : 'a border that is running';
+  const expected = old
+    ? `a newer border: run "${zoneMigrationCommandLine(zone)}"`
+    : 'a border that is running';
   const message = [`Cannot inspect ${domain}: ${reason}${running}`, ...expired].join('; ');
   return new ClientError(EXIT.failed, message, {
     expectation: `${expected}; "zonewright zone show ${zone}" shows what is known without the border`,

@@ -4,11 +4,11 @@ import { loadContext } from '../../../connections/contexts.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import { readZoneOverview } from '../../overview/zone.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
-import { zoneText } from '../../terminal/zone.ts';
-import { warnUnreadable } from '../../unreadable.ts';
+import { formatZoneOverview } from '../../terminal/zone.ts';
+import { warnUnreadableDocument } from '../../unreadable.ts';
 import { readEnvironmentRecord } from '../../zones/environment.ts';
 import { findZone } from '../../zones/find-zone.ts';
-import { listManifests } from '../../zones/manifests.ts';
+import { listZoneManifests } from '../../zones/manifests.ts';
 
 export interface ZoneShowOptions {
   readonly parts?: boolean;
@@ -30,14 +30,14 @@ export async function printZone(
   }
   const rows = manifest.made.map(({ step, kind, ref }) => [step, kind, ref?.id ?? 'pending']);
   const resources = parts === true ? ['', formatTable(['step', 'kind', 'id'], rows)] : [];
-  output.result(document, [zoneText(manifest, overview), ...resources].join('\n'));
+  output.result(document, [formatZoneOverview(manifest, overview), ...resources].join('\n'));
 }
 
 export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
   const context = loadContext();
   const { bucket } = context.store;
   const [manifests, record] = await withAws(context, (aws) =>
-    Promise.all([listManifests(aws, bucket, warnUnreadable), readEnvironmentRecord(aws, bucket)]),
+    Promise.all([listZoneManifests(aws, bucket, warnUnreadableDocument), readEnvironmentRecord(aws, bucket)]),
   );
   const zones = manifests
     .filter(({ state }) => all === true || state !== 'destroyed')

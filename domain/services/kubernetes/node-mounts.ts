@@ -97,7 +97,7 @@ export const needsCredentialOrSecretMounts = (
 ): boolean => spec.service_credentials.length + serviceAndOAuth2Secrets(spec).length > 0;
 
 /** Throws `InvalidInput` if a service has `service_credentials`. Call it for a zone that has no CA to sign them. */
-export function assertNoCredentials(
+export function assertNoServiceCredentials(
   zone: string,
   service: string,
   { service_credentials: all }: ServiceSpec,

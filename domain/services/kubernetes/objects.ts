@@ -4,7 +4,7 @@ import {
   SERVICE_LABEL,
   SERVING_READINESS_GATE,
 } from '../../discovery/values.ts';
-import { placementLabel } from '../../zone/spec/node-labels.ts';
+import { servicePlacementLabelKey } from '../../zone/spec/node-labels.ts';
 import { parseMountTarget, NOBODY_UID, RESERVED_VARIABLE_PREFIX } from '../spec/attributes.ts';
 import { escapeDollars } from '../spec/expansion.ts';
 import { credentialAndSecretMounts } from './node-mounts.ts';
@@ -209,7 +209,9 @@ const affinityOf = (
 ) => ({
   nodeAffinity: {
     requiredDuringSchedulingIgnoredDuringExecution: {
-      nodeSelectorTerms: [{ matchExpressions: [{ key: placementLabel(service), operator: 'Exists' }] }],
+      nodeSelectorTerms: [
+        { matchExpressions: [{ key: servicePlacementLabelKey(service), operator: 'Exists' }] },
+      ],
     },
   },
   ...(onePerNode

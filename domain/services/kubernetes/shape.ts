@@ -2,7 +2,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { InvalidInput } from '../../errors.ts';
 import type { Container, HealthCheckSpec } from '../spec/attributes.ts';
 import type { Credential } from '../spec/credentials.ts';
-import { sequencesKubeletExpands } from '../spec/expansion.ts';
+import { findKubeletVariableExpansions } from '../spec/expansion.ts';
 import { serviceAndOAuth2Secrets } from '../spec/oauth2.ts';
 import { quantityValue } from '../spec/quantities.ts';
 import type { Secret } from '../spec/secrets.ts';
@@ -111,7 +111,7 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
 }
 
 const needsEscaping = (container: Container): boolean =>
-  sequencesKubeletExpands(containerArgs(container), container.environment).length > 0;
+  findKubeletVariableExpansions(containerArgs(container), container.environment).length > 0;
 
 /**
  * Strips the default `:ro` suffix from mount targets, so that `/data:ro` and `/data` give the same service version.
@@ -162,7 +162,7 @@ export function serviceDefinitionOf(
 
 /**
  * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: reword them only in
- * `displayText`.
+ * `rewordForDisplay`.
  */
 export function serviceSpecWarnings(name: string, spec: ServiceSpec): string[] {
   const notes: string[] = [];

@@ -1,18 +1,18 @@
-import { displayText } from '../../display-text.ts';
+import { rewordForDisplay } from '../../display-text.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
   buildChangeRequest,
   serviceChangeText,
   isRoll,
-  planChange,
+  planServiceChange,
   type InPlaceServiceChange,
   type ServiceChange,
 } from './change.ts';
 import { specDifferenceLines } from './difference.ts';
-import { definitionsOf, assertNamesAndPortsFree } from './name-conflicts.ts';
+import { routingClaimsByService, assertNamesAndPortsFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
 import type { ZoneState } from './zone-state.ts';
-import { instancesText } from '../state/instances.ts';
+import { formatServiceInstanceRange } from '../state/instances.ts';
 import { placementNodesText } from './placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import type { Generation, RunningService } from '../state/record.ts';
@@ -52,7 +52,13 @@ export interface ApplyOutline {
   readonly hash: string;
 }
 
-export const applyOutlineOf = ({ rolls, adjustments, unchanged, gone, hash }: ApplyPlan): ApplyOutline => {
+export const summarizeApplyPlan = ({
+  rolls,
+  adjustments,
+  unchanged,
+  gone,
+  hash,
+}: ApplyPlan): ApplyOutline => {
   const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
   return { rolls: names(rolls), adjustments: names(adjustments), unchanged, gone: names(gone), hash };
 };
@@ -88,7 +94,9 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   const unchanged: string[] = [];
   const named = Object.entries(services).filter(([service]) => isSelected(service));
   for (const [service, spec] of named.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-    const change = planChange(buildChangeRequest(zoneState, { service, spec, options }, running[service]));
+    const change = planServiceChange(
+      buildChangeRequest(zoneState, { service, spec, options }, running[service]),
+    );
     if (change === undefined) unchanged.push(service);
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
@@ -96,7 +104,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   assertNamesAndPortsFree(
     zoneState.zone,
     Object.fromEntries([...rolls, ...adjustments].map(({ service, definition }) => [service, definition])),
-    definitionsOf({ ...zoneState.recorded, ...running }),
+    routingClaimsByService({ ...zoneState.recorded, ...running }),
   );
   const gone = Object.entries(running)
     .filter(
@@ -124,7 +132,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
-/** The notes of each service that has any. They are part of the plan's hash: reword them only in `displayText`. */
+/** The notes of each service that has any. They are part of the plan's hash: reword them only in `rewordForDisplay`. */
 function notesOf(
   { publicPorts }: ZoneState,
   services: ServicesSpec,
@@ -154,7 +162,7 @@ const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): App
   );
 
 /** Formats a plan for approval. */
-export function applyPlanText(plan: ApplyPlan, zoneState: ZoneState): string {
+export function formatServicesApplyPlan(plan: ApplyPlan, zoneState: ZoneState): string {
   const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
   const whereIs = (service: string) =>
     `${service}${placements[service] ? ` (on ${placementNodesText(placements[service])})` : ''}`;
@@ -163,15 +171,15 @@ export function applyPlanText(plan: ApplyPlan, zoneState: ZoneState): string {
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
     ...gone.map(({ service, generations }) =>
       prune
-        ? `${service}: deregister, drain and stop ${generations.map((one) => instancesText(service, one)).join(', ')}`
+        ? `${service}: deregister, drain and stop ${generations.map((one) => formatServiceInstanceRange(service, one)).join(', ')}`
         : `${service}: is running but is not in the file; --prune stops it`,
     ),
     ...Object.values(notes)
       .flat()
-      .map((line) => `note: ${displayText(line)}`),
+      .map((line) => `note: ${rewordForDisplay(line)}`),
   ];
   return [...lines, `plan ${plan.hash.slice(0, 12)}`].join('\n');
 }
 
-export const applyPlanHasChanges = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>
+export const hasChangesToApply = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>
   rolls.length + adjustments.length + (prune ? gone.length : 0) > 0;

@@ -45,7 +45,7 @@ function pathsIn({ properties = {}, items, anyOf = [] }: Schema, at: readonly st
  * Returns the `services.yml` attributes that older borders might not support. Each border reports its own list, and
  * planning checks files against it.
  */
-export function newerServiceAttributes(): readonly string[] {
+export function borderVersionDependentAttributes(): readonly string[] {
   const schemaOf = () => z.toJSONSchema(serviceSchema, { io: 'input', unrepresentable: 'any' }) as Schema;
   return (later ??= [...new Set(pathsIn(schemaOf()))].filter((path) => !BASE_ATTRIBUTES.has(path)));
 }
@@ -71,7 +71,7 @@ function givenAt(
  * @param known the newer attributes that the border reports; `undefined` if it has not been queried yet
  * @throws {InvalidInput} naming each attribute that the border does not support
  */
-export function assertBorderSupports(
+export function assertBorderSupportsService(
   zone: string,
   service: string,
   spec: ServiceSpec,
@@ -79,7 +79,7 @@ export function assertBorderSupports(
 ): void {
   if (known === undefined) return;
   const expected = `no value: the border of ${zone} has an older image, which does not support this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
-  const issues = newerServiceAttributes()
+  const issues = borderVersionDependentAttributes()
     .filter((path) => !known.includes(path))
     .flatMap((path) => givenAt(spec, path.split('.'), service))
     .map((one) => ({ ...one, expected }));

@@ -11,25 +11,29 @@ import {
 import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
-import { ALTERED_VALUES_NOTE, hasValuesAlteredByOldReleases, containerValueLines } from '../spec/values.ts';
-import { instancesText } from '../state/instances.ts';
+import {
+  ALTERED_VALUES_NOTE,
+  hasValuesAlteredByOldReleases,
+  formatContainerArgsAndEnv,
+} from '../spec/values.ts';
+import { formatServiceInstanceRange } from '../state/instances.ts';
 import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
-import { assertBorderSupports } from './border-support.ts';
+import { assertBorderSupportsService } from './border-support.ts';
 import { displayedSpecDifferences } from './difference.ts';
-import { ALL_WORKERS_GROUP, placementNodesText, placeAfterScaling } from './placement.ts';
+import { ALL_WORKERS_GROUP, placementNodesText, placementAfterScaling } from './placement.ts';
 import {
   assertServiceCanRun,
-  qualifiedRoutingDefinition,
+  routingDefinitionWithFqdns,
   desiredInstanceCount,
   desiredPlacement,
   minAvailableOf,
   planRoll,
-  rollText,
+  formatRollPlan,
   type RollOptions,
   type RollPlan,
   type RollRequest,
 } from './roll.ts';
-import { rollBatches } from './rollout-settings.ts';
+import { cumulativeRollBatchSizes } from './rollout-settings.ts';
 import type { ZoneState } from './zone-state.ts';
 
 /** The desired state of one service. */
@@ -56,7 +60,7 @@ export interface ChangeRequest extends RollRequest {
 }
 
 /**
- * Combines the zone's state and the desired service into the input of `planChange`.
+ * Combines the zone's state and the desired service into the input of `planServiceChange`.
  *
  * @param running the recorded or observed instances; `undefined` if there are none
  */
@@ -113,9 +117,9 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
  * @returns `undefined` if the running service already matches the specification
  * @throws {InvalidInput} if the service cannot run in this zone
  */
-export function planChange(request: ChangeRequest): ServiceChange | undefined {
+export function planServiceChange(request: ChangeRequest): ServiceChange | undefined {
   const { zone, service, spec, running, known, restart = false } = request;
-  assertBorderSupports(zone, service, spec, known);
+  assertBorderSupportsService(zone, service, spec, known);
   assertNoMachineImpersonation(service, spec, known);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
   if (only === undefined || others.length > 0 || restart) return planRoll(request);
@@ -132,15 +136,15 @@ const placementFor = (
   runs: Generation,
 ): Placement | undefined =>
   placedAt &&
-  placeAfterScaling(
+  placementAfterScaling(
     placedAt,
     desiredPlacement(service, spec, workers),
     desiredInstanceCount(spec, workers) - runs.count,
   );
 
-/** Like `planChange`, but throws a `Conflict` error if the service already matches its specification. */
-export function planChangeOrThrow(request: ChangeRequest): ServiceChange {
-  const change = planChange(request);
+/** Like `planServiceChange`, but throws a `Conflict` error if the service already matches its specification. */
+export function planServiceChangeOrThrow(request: ChangeRequest): ServiceChange {
+  const change = planServiceChange(request);
   if (change) return change;
   const { zone, service, spec, running } = request;
   const [only] = running.filter(({ count }) => count > 0);
@@ -148,7 +152,7 @@ export function planChangeOrThrow(request: ChangeRequest): ServiceChange {
   const count = only?.count ?? 0;
   throw new ZonewrightError(
     'Conflict',
-    `Cannot change "${service}" of ${zone}: ${count} instance${count > 1 ? 's' : ''} of version ${version} ${count > 1 ? 'are' : 'is'} already running: ${instancesText(service, only ?? { first: 0, count })}`,
+    `Cannot change "${service}" of ${zone}: ${count} instance${count > 1 ? 's' : ''} of version ${version} ${count > 1 ? 'are' : 'is'} already running: ${formatServiceInstanceRange(service, only ?? { first: 0, count })}`,
     { details: { service, version } },
   );
 }
@@ -160,7 +164,7 @@ function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceCha
   const batch = options.batch ?? spec.strategy?.batch;
   // Scaling down is allowed even if the zone could no longer start this service.
   if (count > runs.count || count === 0) assertServiceCanRun(request);
-  const definition = qualifiedRoutingDefinition(service, spec, request.domain);
+  const definition = routingDefinitionWithFqdns(service, spec, request.domain);
   const isDefined =
     isEqualJson(definition, definedAs) ||
     (isLegacyVersion(runs, spec) && isLegacyDefinition(definedAs, definition));
@@ -175,7 +179,7 @@ function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceCha
     options,
     batches:
       count > runs.count
-        ? rollBatches(service, count - runs.count, batch && resolveInstanceCount(batch, count))
+        ? cumulativeRollBatchSizes(service, count - runs.count, batch && resolveInstanceCount(batch, count))
         : [],
     health: servicePodSettingsOf(spec).health,
     ...(definedAs === undefined ? {} : { definedAs }),
@@ -219,9 +223,9 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
   if (isRoll(change)) {
     const isLegacy = specified !== undefined && change.old.some((one) => isLegacyVersion(one, specified));
     const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);
-    const values = specified === undefined || isCorrection ? containerValueLines(change.spec) : [];
+    const values = specified === undefined || isCorrection ? formatContainerArgsAndEnv(change.spec) : [];
     return [
-      rollText(change),
+      formatRollPlan(change),
       ...values.map((line) => `  ${line}`),
       ...differences,
       ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),
@@ -232,10 +236,12 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
   const [more, fewer] = [addedInstances(change), removedInstances(change)];
   const stay = { ...runs, count: runs.count - fewer.count };
   return [
-    `${service}: ${instancesText(service, stay)} ${stay.count === 1 ? 'stays' : 'stay'} (${runs.version})`,
-    ...(more.count > 0 ? [`  start      ${instancesText(service, more)}`] : []),
+    `${service}: ${formatServiceInstanceRange(service, stay)} ${stay.count === 1 ? 'stays' : 'stay'} (${runs.version})`,
+    ...(more.count > 0 ? [`  start      ${formatServiceInstanceRange(service, more)}`] : []),
     ...(fewer.count > 0
-      ? [`  stop       ${instancesText(service, fewer)}, drained for ${spec.drain_seconds} s at most`]
+      ? [
+          `  stop       ${formatServiceInstanceRange(service, fewer)}, drained for ${spec.drain_seconds} s at most`,
+        ]
       : []),
     ...(placement === undefined ? [] : [`  nodes      ${placementNodesText(placement)}`]),
     `  evictions  must leave ${minAvailable} serving`,

@@ -1,5 +1,5 @@
 /** Compares two specifications of a service. */
-import { displayText } from '../../display-text.ts';
+import { rewordForDisplay } from '../../display-text.ts';
 import { isEqualJson } from '../../hash.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
@@ -38,7 +38,7 @@ function fieldsOf(value: unknown): Fields | undefined {
 
 /**
  * One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. The lines are part of
- * the plan's hash: reword them only in `displayText`.
+ * the plan's hash: reword them only in `rewordForDisplay`.
  */
 export const specDifferenceLines = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
   before === undefined
@@ -49,7 +49,7 @@ export const specDifferenceLines = (before: ServiceSpec | undefined, after: Serv
 
 /** The lines of `changesText` as they are shown to users. */
 export const displayedSpecDifferences = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
-  specDifferenceLines(before, after).map(displayText);
+  specDifferenceLines(before, after).map(rewordForDisplay);
 
 const MAX_VALUE_LENGTH = 100;
 

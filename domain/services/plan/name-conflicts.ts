@@ -1,4 +1,4 @@
-import { findClaimConflicts, type RoutingClaims } from '../../discovery/claims.ts';
+import { findClaimConflicts, type ClaimedHostNamesAndPorts } from '../../discovery/claims.ts';
 import { InvalidInput } from '../../errors.ts';
 
 /**
@@ -11,8 +11,8 @@ import { InvalidInput } from '../../errors.ts';
  */
 export function assertNamesAndPortsFree(
   zone: string,
-  wanted: Readonly<Record<string, RoutingClaims>>,
-  held: Readonly<Record<string, RoutingClaims>>,
+  wanted: Readonly<Record<string, ClaimedHostNamesAndPorts>>,
+  held: Readonly<Record<string, ClaimedHostNamesAndPorts>>,
 ): void {
   const all = new Map(Object.entries(held));
   const issues = Object.entries(wanted).flatMap(([service, reach]) =>
@@ -27,9 +27,9 @@ export function assertNamesAndPortsFree(
 }
 
 /** The definitions of observed or recorded services. Services without one are left out. */
-export const definitionsOf = (
-  services: Readonly<Record<string, { readonly definition?: RoutingClaims | undefined }>>,
-): Record<string, RoutingClaims> =>
+export const routingClaimsByService = (
+  services: Readonly<Record<string, { readonly definition?: ClaimedHostNamesAndPorts | undefined }>>,
+): Record<string, ClaimedHostNamesAndPorts> =>
   Object.fromEntries(
     Object.entries(services).flatMap(([name, { definition }]) => (definition ? [[name, definition]] : [])),
   );

@@ -55,7 +55,7 @@ export const placeService = (
 });
 
 /** The placement after some worker nodes are removed. Others replace them, and nothing else moves. */
-export function placeOnRemainingWorkers(
+export function placementAfterNodeRemoval(
   service: string,
   { group, nodes }: Placement,
   remaining: readonly WorkerNode[],
@@ -77,7 +77,7 @@ const STANDBY_NODES = 3;
  * True if a node runs a service or is one of its standby nodes. Standby nodes can get its credentials and secrets too,
  * so that an evicted instance can start there.
  */
-export function isPlacedOrStandby(
+export function isAssignedOrStandbyNode(
   service: string,
   { group, nodes }: Placement,
   workers: readonly WorkerNode[],
@@ -98,7 +98,7 @@ export function isPlacedOrStandby(
  * @param added the number of new instances
  * @returns `undefined` if a running instance would have to move
  */
-export function placeAfterScaling(
+export function placementAfterScaling(
   placed: Placement,
   wanted: Placement,
   added: number,
@@ -120,5 +120,5 @@ export const placementNodesText = ({ nodes }: Placement): string =>
     .join(', ');
 
 /** A suffix that names the current nodes, if the planned placement differs. */
-export const currentNodesSuffix = (placement: Placement, before: Placement | undefined): string =>
+export const formatPlacementChangeNote = (placement: Placement, before: Placement | undefined): string =>
   before === undefined || isEqualJson(placement, before) ? '' : ` (now on ${placementNodesText(before)})`;

@@ -8,19 +8,19 @@ import { parseMountTarget } from '../spec/attributes.ts';
 import {
   rolloutSettingsOf,
   rolloutSettingsText,
-  assertGateHasServer,
+  assertMetricGateHasPrometheus,
   type RolloutSettings,
 } from './rollout-settings.ts';
-import { credentialText } from '../spec/credentials.ts';
-import { assertNoCredentials } from '../kubernetes/node-mounts.ts';
-import { instancesText } from '../state/instances.ts';
-import { secretLines } from '../spec/oauth2.ts';
+import { formatServiceCredential } from '../spec/credentials.ts';
+import { assertNoServiceCredentials } from '../kubernetes/node-mounts.ts';
+import { formatServiceInstanceRange } from '../state/instances.ts';
+import { formatSecretsForPlan } from '../spec/oauth2.ts';
 import { statefulSet } from '../kubernetes/objects.ts';
 import {
   workerNodesInGroup,
   placementNodesText,
   placeService,
-  currentNodesSuffix,
+  formatPlacementChangeNote,
   type WorkerNode,
 } from './placement.ts';
 import { generationsOf, type Generation } from '../state/record.ts';
@@ -146,7 +146,7 @@ export function planRoll(request: RollRequest): RollPlan {
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape }),
     budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
-    definition: qualifiedRoutingDefinition(service, spec, request.domain),
+    definition: routingDefinitionWithFqdns(service, spec, request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
     ...rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old }),
@@ -164,7 +164,7 @@ export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: nu
   resolveInstanceCount(wanted ?? count, count);
 
 /** Returns a service's routing definition with full host names. Its own name is omitted, as that is always routed. */
-export function qualifiedRoutingDefinition(
+export function routingDefinitionWithFqdns(
   service: string,
   spec: ServiceSpec,
   domain: string,
@@ -180,14 +180,14 @@ export function assertServiceCanRun(request: RollRequest): void {
   const { hasServicesAuthority = false, isMonitored = false } = request;
   assertAllowedImages(service, spec, images);
   assertAllowedMounts(service, spec, request.hostVolumes);
-  if (!hasServicesAuthority) assertNoCredentials(zone, service, spec);
+  if (!hasServicesAuthority) assertNoServiceCredentials(zone, service, spec);
   assertSecretVersions(service, spec);
-  if (!isMonitored) assertGateHasServer(service, spec.strategy);
+  if (!isMonitored) assertMetricGateHasPrometheus(service, spec.strategy);
   assertEnoughWorkers(service, spec, workers, desiredInstanceCount(spec, workers));
 }
 
 /** Formats a roll's plan for approval. */
-export function rollText(plan: RollPlan): string {
+export function formatRollPlan(plan: RollPlan): string {
   const { service, spec, shape, old, next, placement, placedAt } = plan;
   const { budget, definition, drainSeconds, soakSeconds } = plan;
   const names = [service, ...definition.publicNames].join(', ');
@@ -197,16 +197,18 @@ export function rollText(plan: RollPlan): string {
       : definition.hostPort === undefined
         ? 'not published'
         : `TCP port ${definition.hostPort}`;
-  const from = old.map((one) => `${instancesText(service, one)} (${one.version})`).join(', ');
+  const from = old.map((one) => `${formatServiceInstanceRange(service, one)} (${one.version})`).join(', ');
   return [
-    `${service}: ${old.length === 0 ? 'start' : `replace ${from} by`} ${instancesText(service, next)} (${next.version})`,
+    `${service}: ${old.length === 0 ? 'start' : `replace ${from} by`} ${formatServiceInstanceRange(service, next)} (${next.version})`,
     shape.unit
       ? `  unit       ${service}@.service of the machines' image`
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
-    `  nodes      ${placementNodesText(placement)}${currentNodesSuffix(placement, placedAt)}`,
+    `  nodes      ${placementNodesText(placement)}${formatPlacementChangeNote(placement, placedAt)}`,
     `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`,
-    ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, generated on each node`),
-    ...secretLines(spec).map((line) => `  ${line}`),
+    ...spec.service_credentials.map(
+      (one) => `  keys       ${formatServiceCredential(one)}, generated on each node`,
+    ),
+    ...formatSecretsForPlan(spec).map((line) => `  ${line}`),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
     `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,

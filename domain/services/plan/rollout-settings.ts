@@ -4,8 +4,8 @@
  */
 import { InvalidInput } from '../../errors.ts';
 import {
-  gateBoundText,
-  gateAddressProblem,
+  formatMetricGateThreshold,
+  metricGateUrlProblem,
   resolveInstanceCount,
   type CountOrPercentage,
   type MetricGate,
@@ -67,7 +67,7 @@ export function rolloutSettingsOf({
   const room = surgeLimitsOf(strategy, count);
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
-    batches: rollBatches(service, count, options.batch ?? strategy.batch, canary?.count),
+    batches: cumulativeRollBatchSizes(service, count, options.batch ?? strategy.batch, canary?.count),
     ...(canary ? { canary } : {}),
     ...(strategy.gate ? { gate: strategy.gate } : {}),
     ...(isTight ? { moves: planSurgeSteps(service, count, old, room) } : {}),
@@ -94,7 +94,7 @@ function surgeLimitsOf(
 }
 
 /** Throws `InvalidInput` if a metric gate names no Prometheus server. Call it for a zone that lacks its own. */
-export function assertGateHasServer(service: string, { gate }: ServiceStrategy = {}): void {
+export function assertMetricGateHasPrometheus(service: string, { gate }: ServiceStrategy = {}): void {
   if (gate === undefined || gate.prometheus !== undefined) return;
   const expected =
     'the URL of a Prometheus server that sees all requests; a zone has its own Prometheus only with "monitoring" and a single border';
@@ -107,7 +107,7 @@ export function assertGateHasServer(service: string, { gate }: ServiceStrategy =
  * services and directly started workflows bypass it.
  */
 function assertUsableGateAddress(service: string, gate: MetricGate | undefined): void {
-  const expected = gateAddressProblem(gate);
+  const expected = metricGateUrlProblem(gate);
   if (expected === undefined) return;
   const path = `${service}.strategy.gate.prometheus`;
   throw new InvalidInput(`service "${service}"`, [{ path, value: gate?.prometheus, expected }]);
@@ -135,7 +135,7 @@ export function rolloutSettingsText({
     `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)} instances`,
     ...(room.length > 0 ? [`order      ${room.join(', ')}`] : []),
     ...(canary ? [`canary     ${canary.count} alongside the old instances, ${pause}`] : []),
-    ...(gate ? [`gate       ${gate.query} ${gateBoundText(gate)}`] : []),
+    ...(gate ? [`gate       ${gate.query} ${formatMetricGateThreshold(gate)}`] : []),
     ...(gate?.auth ? [`           at ${gate.prometheus}, with secret ${gate.auth.secret}`] : []),
     ...(onFailure ? ['failure    rolls back without asking'] : []),
   ];
@@ -151,7 +151,7 @@ const MAX_BATCHES = 50;
  * @param first the size of the first batch, if it differs
  * @throws {InvalidInput} if there would be too many batches
  */
-export function rollBatches(
+export function cumulativeRollBatchSizes(
   service: string,
   count: number,
   wanted: CountOrPercentage = Math.max(10, Math.ceil(count / 4)),

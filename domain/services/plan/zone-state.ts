@@ -1,10 +1,10 @@
 import { SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { authorityStep } from '../../zone/steps/access-steps.ts';
+import { certificateAuthorityStepId } from '../../zone/steps/access-steps.ts';
 import type { ManifestEntry, ZoneManifest } from '../../zone/state/manifest.ts';
 import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
 import { nodeAcceptsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
-import { placeOnRemainingWorkers, type WorkerNode } from './placement.ts';
+import { placementAfterNodeRemoval, type WorkerNode } from './placement.ts';
 import { emptyServicesRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
 import { isEqualJson } from '../../hash.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
@@ -50,7 +50,7 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
     publicPorts: spec.border.publicPorts,
     images: spec.containerImages,
     ...(spec.hostVolumes && { hostVolumes: spec.hostVolumes }),
-    hasServicesAuthority: made.some(({ step }) => step === authorityStep(SERVICES_AUTHORITY)),
+    hasServicesAuthority: made.some(({ step }) => step === certificateAuthorityStepId(SERVICES_AUTHORITY)),
     isMonitored: spec.monitoring === true && spec.border.count === 1,
     recorded,
     recordedAt,
@@ -65,7 +65,7 @@ export const recordedServiceSpecs = ({ recorded }: Pick<ZoneState, 'recorded'>):
 export const servicesWithReplacedNodes = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
   Object.fromEntries(
     Object.entries(recorded).flatMap(([service, { placement, ...one }]) => {
-      const next = placement && placeOnRemainingWorkers(service, placement, workers);
+      const next = placement && placementAfterNodeRemoval(service, placement, workers);
       return next && !isEqualJson(next, placement) ? [[service, { ...one, placement: next }]] : [];
     }),
   );

@@ -8,7 +8,7 @@ import { LOCAL_METRICS_ADDRESSES, MONITORED_PORTS } from '../../machines/monitor
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { machineConfig } from '../../zone/layout/machine-config.ts';
 import type { ZoneFacts } from '../../zone/layout/facts.ts';
-import { initialZoneLayout, placeMachine } from '../../zone/layout/layout.ts';
+import { initialZoneLayout, planMachineInSlot } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import type { ServicesSpecInput } from './spec.ts';
 
@@ -54,7 +54,7 @@ export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
     ...Object.entries(SERVERS)
       .filter(([, [on]]) => on === role)
       .map(([name, [, description]]) => ({ role, unit: `${name}.service`, description, credentials: [] })),
-    ...enabledAgents(machineConfig(layout, placeMachine(spec, role, 0)), AGENTS).map((agent) =>
+    ...enabledAgents(machineConfig(layout, planMachineInSlot(spec, role, 0)), AGENTS).map((agent) =>
       unitOf(role, agent),
     ),
   ]);

@@ -132,5 +132,5 @@ const serverNames = (host: Host, service: string, { extra_san: more }: Credentia
 ];
 
 /** Formats a credential for display, such as `web (client, server)`. */
-export const credentialText = (one: Credential): string =>
+export const formatServiceCredential = (one: Credential): string =>
   `${one.name} (${one.coordination ? 'coordination' : credentialCertificateKinds(one).join(', ')})`;

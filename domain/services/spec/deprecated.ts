@@ -108,7 +108,7 @@ export function assertNoMachineImpersonation(
  *
  * @param specsOf the services that a plan changes
  */
-export function planWithPrintedOptions<Plan extends { readonly hash: string }>(
+export function computePlanMatchingApproval<Plan extends { readonly hash: string }>(
   { options, approvedPlan }: { readonly options: RollOptions; readonly approvedPlan?: string | undefined },
   planWith: (options: RollOptions) => Plan,
   specsOf: (plan: Plan) => readonly ServiceSpec[],

@@ -17,7 +17,7 @@ const SPECIAL = /\$(?:[$\P{ASCII}]|\(([^)]*)(\))?)/gu;
 export const escapeDollars = (text: string): string => text.replaceAll('$', () => '$$');
 
 /** The sequences in a container's arguments and variables that the kubelet would change, such as `$$` and `$(PORT)`. */
-export function sequencesKubeletExpands(
+export function findKubeletVariableExpansions(
   args: readonly string[],
   environment: Container['environment'] = {},
 ): string[] {

@@ -1,7 +1,7 @@
 /** OAuth 2.0 clients of services. They are registered with the zone's OpenID provider and mounted as secrets. */
 import { z } from 'zod';
 import { patternSchema } from '../../zone/spec/fields.ts';
-import { secretText, secretVersion, type Secret } from './secrets.ts';
+import { formatSecretMount, secretVersion, type Secret } from './secrets.ts';
 
 const GRANTS = ['authorization_code', 'client_credentials', 'refresh_token'] as const;
 
@@ -24,12 +24,10 @@ export const oauth2Client = z.strictObject({
   scope: patternSchema(/^[\x21-\x7e]+( [\x21-\x7e]+)*$/, 'scopes separated by single spaces')
     .optional()
     .meta({ description: "The scopes to register, separated by spaces. Default: the provider's." }),
-  version: secretVersion
-    .optional()
-    .meta({
-      description:
-        'Identifies the registration of this client with the OpenID provider. zonewright sets it when it plans a deployment, so leave it out.',
-    }),
+  version: secretVersion.optional().meta({
+    description:
+      'Identifies the registration of this client with the OpenID provider. zonewright sets it when it plans a deployment, so leave it out.',
+  }),
 });
 export type OAuth2Client = z.output<typeof oauth2Client>;
 
@@ -85,8 +83,11 @@ export const registrationSchema = z.object({
 export type OAuth2Registration = z.output<typeof registrationSchema>;
 
 /** Plan lines that list a service's secrets and clients, with their paths in the container. */
-export const secretLines = ({ secrets = [], oauth2_clients: clients = [] }: SecretSources): string[] => [
-  ...secrets.map((one) => `secret     ${secretText(one)}`),
+export const formatSecretsForPlan = ({
+  secrets = [],
+  oauth2_clients: clients = [],
+}: SecretSources): string[] => [
+  ...secrets.map((one) => `secret     ${formatSecretMount(one)}`),
   ...clients.map(
     ({ name, version }) =>
       `client     ${name}, registration ${version}, in /run/secrets/${name}.client-id and ${name}.client-secret`,

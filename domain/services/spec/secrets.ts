@@ -71,7 +71,7 @@ export const secretsFolder = (service: string, secrets: SecretsAnnotation['secre
   `${NODE_SECRETS_DIR}/${service}/${sha256Hex(canonicalJson(secrets)).slice(0, 12)}`;
 
 /** The id of the signing request with which a node asks for a service's secrets. The encrypted reply is bound to it. */
-export const secretsRequestId = (service: string): string => `${service}.secrets`;
+export const requestIdForServiceSecrets = (service: string): string => `${service}.secrets`;
 
 /** The decrypted reply: the secret values that a service currently uses. */
 export const secretValuesSchema = z.array(
@@ -83,5 +83,5 @@ export type SecretValues = z.output<typeof secretValuesSchema>;
 export const secretMountPath = ({ name, path = `${SECRETS_MOUNT_PATH}/${name}` }: Secret): string => path;
 
 /** Formats a secret for display: `database-password, version 3f9a1c0b77de, in /run/secrets/database-password`. */
-export const secretText = (one: Secret): string =>
+export const formatSecretMount = (one: Secret): string =>
   `${one.name}, version ${one.version}, in ${secretMountPath(one)}`;

@@ -20,7 +20,10 @@ export const servicesSchema = z.record(serviceName, serviceSchema).superRefine((
 export type ServicesSpec = z.output<typeof servicesSchema>;
 
 /** Serializes services for the zone store, where they are stored under their hash. */
-export function servicesText(services: ServicesSpec): { readonly digest: string; readonly text: string } {
+export function serializeServicesSpec(services: ServicesSpec): {
+  readonly digest: string;
+  readonly text: string;
+} {
   const text = canonicalJson(services);
   return { digest: sha256Hex(text), text };
 }

@@ -46,18 +46,12 @@ const gate = z
       description:
         'A PromQL query. Every value that it returns must be strictly less than "below", or strictly greater than "above". While it returns no data or only NaN, the roll waits.',
     }),
-    below: z
-      .number()
-      .optional()
-      .meta({
-        description: 'The upper bound for the values that the query returns. Set either this or "above".',
-      }),
-    above: z
-      .number()
-      .optional()
-      .meta({
-        description: 'The lower bound for the values that the query returns. Set either this or "below".',
-      }),
+    below: z.number().optional().meta({
+      description: 'The upper bound for the values that the query returns. Set either this or "above".',
+    }),
+    above: z.number().optional().meta({
+      description: 'The lower bound for the values that the query returns. Set either this or "below".',
+    }),
     prometheus: z
       .url({ protocol: /^https?$/, error: 'the address of a Prometheus server, e.g. "http://10.0.0.9:9090"' })
       // Redact the URL: records of 0.2.0 might contain a password, which must not reach a plan or a workflow history.
@@ -77,7 +71,7 @@ const gate = z
 export type MetricGate = z.output<typeof gate>;
 
 /** Validates a metric gate's `prometheus` URL. Returns the "expected" text if it has credentials or `auth` lacks it. */
-export function gateAddressProblem({ prometheus, auth }: Partial<MetricGate> = {}): string | undefined {
+export function metricGateUrlProblem({ prometheus, auth }: Partial<MetricGate> = {}): string | undefined {
   if (prometheus === undefined)
     return auth && 'the address of the Prometheus server that the credentials in "auth" are for';
   return hasUrlCredentials(prometheus) || /^[^/]*\/\/[^/?#]*@/.test(prometheus)
@@ -93,7 +87,7 @@ export function queriesWithoutNaN(query: string): { readonly ofVector: string; r
 }
 
 /** Formats a gate's bound: `below 0.5`. */
-export const gateBoundText = ({ below, above }: Pick<MetricGate, 'below' | 'above'>): string =>
+export const formatMetricGateThreshold = ({ below, above }: Pick<MetricGate, 'below' | 'above'>): string =>
   below === undefined ? `above ${above}` : `below ${below}`;
 
 export const strategySchema = z.strictObject({

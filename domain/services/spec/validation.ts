@@ -1,13 +1,17 @@
-import { findClaimConflicts, withoutConflictingClaims, type RoutingClaims } from '../../discovery/claims.ts';
+import {
+  findClaimConflicts,
+  withoutConflictingClaims,
+  type ClaimedHostNamesAndPorts,
+} from '../../discovery/claims.ts';
 import { parseMountTarget } from './attributes.ts';
 import { CREDENTIALS_MOUNT_PATH, EXTRA_SAN_PATTERN, credentialCertificateKinds } from './credentials.ts';
 import { serviceAndOAuth2Secrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
 import { SECRETS_MOUNT_PATH, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
 import { serviceHostPort } from '../kubernetes/shape.ts';
-import { gateAddressProblem } from './strategy.ts';
+import { metricGateUrlProblem } from './strategy.ts';
 import { unitPort } from '../kubernetes/unit.ts';
-import { containerValueProblems } from './values.ts';
+import { findInvalidContainerValues } from './values.ts';
 
 type Services = Readonly<Record<string, ServiceSpec>>;
 
@@ -35,7 +39,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
     'port',
     'a port that no other container has: the containers of a service share an IP address',
   ),
-  ...containerValueProblems(spec),
+  ...findInvalidContainerValues(spec),
   ...mountPointErrors(spec),
   ...endpoints(spec),
   ...portErrors(spec),
@@ -54,7 +58,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
 ];
 
 function gateAddress({ strategy }: ServiceSpec): CrossFieldError[] {
-  const message = gateAddressProblem(strategy?.gate);
+  const message = metricGateUrlProblem(strategy?.gate);
   return message === undefined ? [] : [{ path: ['strategy', 'gate', 'prometheus'], message }];
 }
 
@@ -251,7 +255,7 @@ const pathsOverlap = (one: string, other: string): boolean => isWithin(one, othe
  * Finds names and ports that several services of a file claim. The first wins, but a service always keeps its own name.
  */
 export function claimConflictErrors(services: Readonly<Record<string, ServiceSpec>>) {
-  const held = new Map<string, RoutingClaims>(
+  const held = new Map<string, ClaimedHostNamesAndPorts>(
     Object.keys(services).map((name) => [name, { publicNames: [] }]),
   );
   // Index the owning service by name or port, because comparing each service with all others takes quadratic time.
@@ -276,14 +280,14 @@ export function claimConflictErrors(services: Readonly<Record<string, ServiceSpe
   });
 }
 
-const claimsOf = ({ publicNames, hostPort, workerPort }: RoutingClaims): (string | number)[] =>
+const claimsOf = ({ publicNames, hostPort, workerPort }: ClaimedHostNamesAndPorts): (string | number)[] =>
   [...publicNames, hostPort, workerPort].filter((claim) => claim !== undefined);
 
 function pickClaims(
-  held: ReadonlyMap<string, RoutingClaims>,
+  held: ReadonlyMap<string, ClaimedHostNamesAndPorts>,
   names: readonly string[],
-): Map<string, RoutingClaims> {
-  const found = new Map<string, RoutingClaims>();
+): Map<string, ClaimedHostNamesAndPorts> {
+  const found = new Map<string, ClaimedHostNamesAndPorts>();
   for (const name of names) {
     const reach = held.get(name);
     if (reach !== undefined) found.set(name, reach);

@@ -3,7 +3,7 @@
  * exactly as written, so values for which that is impossible are refused.
  */
 import { parseMountTarget, type Container } from './attributes.ts';
-import { sequencesKubeletExpands } from './expansion.ts';
+import { findKubeletVariableExpansions } from './expansion.ts';
 import type { ServiceSpec } from './service.ts';
 import { splitShellWords, splitShellWordsLeniently } from './shell-words.ts';
 
@@ -19,7 +19,7 @@ export const containerArgs = ({ args = [] }: Pick<Container, 'args'>): readonly 
   typeof args === 'string' ? splitShellWordsLeniently(args) : args;
 
 /** Finds values that could not reach a container unchanged. Stored services are not checked. */
-export function containerValueProblems({ containers, secrets = [] }: ServiceSpec): Problem[] {
+export function findInvalidContainerValues({ containers, secrets = [] }: ServiceSpec): Problem[] {
   return [
     ...containers.flatMap((container, index) =>
       containerProblems(container).map(({ path, message }) => ({
@@ -75,7 +75,7 @@ function targetProblem(target: string): string | undefined {
 }
 
 /** Lines of a plan: what each container is given. Values are in JSON quotes, so that every character shows. */
-export function containerValueLines({ containers }: ServiceSpec): string[] {
+export function formatContainerArgsAndEnv({ containers }: ServiceSpec): string[] {
   const quoted = (text: string): string => JSON.stringify(text);
   return containers.flatMap((container) => {
     const { name, environment = {}, volumes } = container;
@@ -102,7 +102,7 @@ const sorted = (values: Readonly<Record<string, string>>): [string, string][] =>
 /** One note for each container that refers to a variable as a Kubernetes manifest would. */
 export function variableReferenceNotes({ containers }: ServiceSpec): string[] {
   return containers.flatMap((container) => {
-    const sequences = sequencesKubeletExpands(containerArgs(container), container.environment);
+    const sequences = findKubeletVariableExpansions(containerArgs(container), container.environment);
     const [reference] = sequences.filter((sequence) => sequence.startsWith('$('));
     if (reference === undefined) return [];
     return [
@@ -115,7 +115,7 @@ export function variableReferenceNotes({ containers }: ServiceSpec): string[] {
 export const hasValuesAlteredByOldReleases = ({ containers }: ServiceSpec): boolean =>
   containers.some(
     (container) =>
-      sequencesKubeletExpands(containerArgs(container), container.environment).length > 0 ||
+      findKubeletVariableExpansions(containerArgs(container), container.environment).length > 0 ||
       (typeof container.args === 'string' && /\\|[^\S \t\n]/.test(container.args)) ||
       Object.values(container.volumes).some((target) => target.endsWith(':ro')),
   );

@@ -5,7 +5,7 @@ interface Instances {
 }
 
 /** Formats a range of a service's instances, such as `web@3…7` or `web@3`. */
-export function instancesText(service: string, { first, count }: Instances): string {
+export function formatServiceInstanceRange(service: string, { first, count }: Instances): string {
   if (count === 0) return `no instance of ${service}`;
   return `${service}@${first}${count > 1 ? `…${first + count - 1}` : ''}`;
 }

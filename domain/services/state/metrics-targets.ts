@@ -24,7 +24,7 @@ interface Zone {
 }
 
 /** True if any endpoint is `dynamic`, so that the targets depend on the routing table as well as the record. */
-export const hasDynamicTargets = ({ recorded }: Zone): boolean =>
+export const hasDynamicScrapeTargets = ({ recorded }: Zone): boolean =>
   Object.values(recorded).some(({ spec }) =>
     spec.monitoring_endpoints.some(({ type }) => type === 'dynamic'),
   );

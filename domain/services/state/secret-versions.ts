@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../errors.ts';
 import { nearestWord } from '../../text/spelling.ts';
-import { gateSecretNames } from './gate-secrets.ts';
+import { secretNamesUsedByMetricGates } from './gate-secrets.ts';
 import { secretName, secretVersion, type Secret } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
@@ -90,7 +90,9 @@ export function resolveSecretVersions(
       : { ...spec, secrets: secrets.map((one, at) => latest(one, `${service}.secrets[${at}]`)) },
   ]);
   for (const [service, spec] of Object.entries(services))
-    for (const name of gateSecretNames([spec]).filter((each) => versionsOf(each, known) === undefined))
+    for (const name of secretNamesUsedByMetricGates([spec]).filter(
+      (each) => versionsOf(each, known) === undefined,
+    ))
       issues.push(issueOf({ name }, `${service}.strategy.gate.auth.secret`, known));
   if (issues.length > 0) throw new InvalidInput(where, issues);
   return Object.fromEntries(given) as ServicesSpec;

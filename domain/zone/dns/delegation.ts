@@ -15,7 +15,7 @@ export const delegationRecord = (domain: string, nameServers: readonly string[])
 });
 
 /** Route 53 caller reference of the delegation set that all zones of an account share. */
-export const delegationSetReference = (accountId: string): string => `zonewright-${accountId}`;
+export const delegationSetCallerReference = (accountId: string): string => `zonewright-${accountId}`;
 
 export interface DelegationSet {
   readonly id: string;
@@ -50,7 +50,7 @@ export function parentDomainIssues({ domain, parent, unseen }: DelegationStatus)
 }
 
 /** Returns who adds the zone's NS records to the parent domain: the `plan`, a `person`, or `nobody` if they exist. */
-export function delegationAddedBy(
+export function whoAddsDnsDelegation(
   { delegationSet, actual }: DelegationStatus,
   delegates: boolean,
 ): 'nobody' | 'plan' | 'person' {
@@ -62,7 +62,7 @@ export function delegationAddedBy(
 export function delegationPlanLines(naming: DelegationStatus, delegates: boolean): string[] {
   const { domain, delegationSet, parent, actual, unseen } = naming;
   const expected = delegationSet?.nameServers ?? [];
-  const by = delegationAddedBy(naming, delegates);
+  const by = whoAddsDnsDelegation(naming, delegates);
   const where = parent?.name ?? 'the parent domain';
   return [
     `  delegation set  ${delegationSet === null ? 'none yet: this plan creates one for all zones of the account' : `${delegationSet.id}: ${expected.join(', ')}`}`,

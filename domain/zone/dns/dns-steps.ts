@@ -1,9 +1,9 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
-import { DELEGATION_TTL_SECONDS, delegationSetReference } from './delegation.ts';
+import { DELEGATION_TTL_SECONDS, delegationSetCallerReference } from './delegation.ts';
 import { borderAddressStep } from '../steps/network-steps.ts';
 import { privateHostedZoneSteps } from './private-names.ts';
-import { balancerAlias } from '../steps/load-balancer-steps.ts';
+import { aliasRecordForLoadBalancer } from '../steps/load-balancer-steps.ts';
 
 const DELEGATION_SET_STEP: StepName<'delegation-set'> = 'dns/delegation-set';
 export const HOSTED_ZONE_STEP: StepName<'hosted-zone'> = 'dns/hosted-zone';
@@ -11,13 +11,13 @@ export const DELEGATION_STEP: StepName<'dns-records'> = 'dns/delegation';
 export const PUBLIC_DNS_STEP: StepName<'dns-records'> = 'dns/public-names';
 
 /** Whether zonewright writes the zone's NS records in the parent domain. */
-export const managesDelegation = ({ spec, facts }: ZoneLayout): boolean =>
+export const managesDnsDelegation = ({ spec, facts }: ZoneLayout): boolean =>
   spec.dns.delegation === 'automatic' && facts.environmentHostedZoneId !== undefined;
 
 /** Returns the ids of the steps that must finish before the zone's public DNS names can resolve. */
 export const publicDnsStepIds = (layout: ZoneLayout): string[] => [
   PUBLIC_DNS_STEP,
-  ...(managesDelegation(layout) ? [DELEGATION_STEP] : []),
+  ...(managesDnsDelegation(layout) ? [DELEGATION_STEP] : []),
 ];
 
 /** Creates the zone's hosted zone in the account's delegation set, its public records, and its delegation. */
@@ -29,7 +29,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
     shared: true,
     summary: 'looking for the delegation set of the account',
     // Each account has one delegation set. Later zones find it by this caller reference.
-    plan: { callerReference: delegationSetReference(layout.facts.accountId) },
+    plan: { callerReference: delegationSetCallerReference(layout.facts.accountId) },
   },
   {
     step: HOSTED_ZONE_STEP,
@@ -66,7 +66,7 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
           type: 'A' as const,
           ttlSeconds,
           ...(spec.border.loadBalancer
-            ? balancerAlias('border')
+            ? aliasRecordForLoadBalancer('border')
             : { values: borders.map(({ slot }) => addressOf(slot)) }),
         })),
         ...borders.map(({ name, slot }) => ({
@@ -84,7 +84,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
   if (spec.api?.by !== 'load-balancer') return [];
   const name = `director.${domain}`;
   const records = [
-    { name, type: 'A' as const, ttlSeconds: spec.dns.ttlSeconds, ...balancerAlias('director') },
+    { name, type: 'A' as const, ttlSeconds: spec.dns.ttlSeconds, ...aliasRecordForLoadBalancer('director') },
   ];
   const plan = { hostedZoneId: output(HOSTED_ZONE_STEP), records };
   return [
@@ -100,7 +100,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
 }
 
 /** Plans the DNS records that point the API server's name at one director. Only used if `api.by` is `dns`. */
-export function directorRecordSteps(
+export function planApiServerDnsRecords(
   { spec, domain }: ZoneLayout,
   { name, role, privateIp }: MachinePlan,
   after: string,
@@ -126,7 +126,7 @@ export function directorRecordSteps(
 
 function delegation(layout: ZoneLayout): PlannedStep[] {
   const { environmentHostedZoneId } = layout.facts;
-  if (!managesDelegation(layout) || environmentHostedZoneId === undefined) return [];
+  if (!managesDnsDelegation(layout) || environmentHostedZoneId === undefined) return [];
   return [
     {
       step: DELEGATION_STEP,

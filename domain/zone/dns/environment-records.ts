@@ -61,8 +61,10 @@ function zoneOfBorder(environment: string, values: readonly string[]): string | 
 }
 
 /** The zone that a record points at, or `undefined` if it points elsewhere. */
-export const zoneOfRecord = (environment: string, { weighted, values }: TrafficRecord): string | undefined =>
-  weighted?.identifier ?? zoneOfBorder(environment, values);
+export const zoneTargetedByDnsRecord = (
+  environment: string,
+  { weighted, values }: TrafficRecord,
+): string | undefined => weighted?.identifier ?? zoneOfBorder(environment, values);
 
 /** Returns the zone that gets most traffic from the environment's wildcard record, and each zone's weight if split. */
 export function zonesBehindWildcardRecord(
@@ -71,7 +73,7 @@ export function zonesBehindWildcardRecord(
 ): { readonly promoted?: string; readonly shares?: Readonly<Record<string, number>> } {
   const records = all.filter(({ name }) => name === `*.${environment}`);
   const heaviest = records.toSorted((a, b) => (b.weighted?.weight ?? 0) - (a.weighted?.weight ?? 0))[0];
-  const promoted = heaviest && zoneOfRecord(environment, heaviest);
+  const promoted = heaviest && zoneTargetedByDnsRecord(environment, heaviest);
   const shares = records.flatMap(({ weighted }) =>
     weighted ? [[weighted.identifier, weighted.weight] as const] : [],
   );
@@ -109,7 +111,7 @@ export function expectedDnsAnswers({ records, before }: RecordChange) {
 }
 
 /** Whether the planned DNS records equal the current ones. */
-export const recordsUnchanged = ({ records, before }: RecordChange): boolean =>
+export const areDnsRecordsUnchanged = ({ records, before }: RecordChange): boolean =>
   textOf(records) === textOf(before);
 const textOf = (records: readonly TrafficRecord[]): string =>
   records

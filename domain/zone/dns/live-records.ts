@@ -67,11 +67,11 @@ async function resolvesTo(
 }
 
 /** Why the zone cannot be destroyed, or `undefined` if no known record points at it. */
-export const liveRecordsText = ({ names }: LiveDnsRecords): string | undefined =>
+export const whyDnsRecordsBlockDestroy = ({ names }: LiveDnsRecords): string | undefined =>
   names.length === 0 ? undefined : `DNS records of its environment point at it: ${names.join(', ')}`;
 
 /** Returns a warning that some DNS records could not be checked, or `undefined` if all records were read. */
-export function uncheckedRecordsText(zone: string, { elsewhere }: LiveDnsRecords): string | undefined {
+export function uncheckedDnsRecordsWarning(zone: string, { elsewhere }: LiveDnsRecords): string | undefined {
   if (elsewhere === undefined) return undefined;
   const why =
     elsewhere === 'silent'

@@ -54,14 +54,14 @@ export function evictionRefusal(pod: PodView, budgets: readonly DisruptionBudget
   if (!pod.ready && (freesUnready || (healthy >= desired && desired > 0))) return undefined;
   if (!counted)
     return `The disruption budget ${nameOf(budget.budget)} is still being processed by the server.`;
-  return allowed > 0 ? undefined : budgetRefusalText(budget);
+  return allowed > 0 ? undefined : whyBudgetBlocksEviction(budget);
 }
 
 /** The message for a pod with several budgets. The API server refuses to evict it, but does not name the budgets. */
 const multipleBudgetsText = (budgets: readonly DisruptionBudgetView[]): string =>
   `It has more than one disruption budget, so it cannot be evicted: ${budgets.map(({ budget }) => nameOf(budget)).join(', ')}`;
 
-export const budgetRefusalText = ({
+export const whyBudgetBlocksEviction = ({
   budget,
   desired,
   healthy,

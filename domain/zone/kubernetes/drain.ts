@@ -1,7 +1,7 @@
 /** Pure functions that decide which pods a drain moves and which ones block it. */
 import {
   budgetsMatchingPod,
-  budgetRefusalText,
+  whyBudgetBlocksEviction,
   evictionRefusal,
   type DisruptionBudgetView,
 } from './disruption-budgets.ts';
@@ -46,7 +46,7 @@ export function summarizeNodeDrain(
     blocked: moving.flatMap((pod) => {
       const because = evictionRefusal(pod, budgets);
       return because === undefined
-        ? (stuckTerminating(pod, now) ?? [])
+        ? (blockerIfStuckTerminating(pod, now) ?? [])
         : { pod: pod.pod, by: 'eviction', because };
     }),
     evict: names(moving),
@@ -61,12 +61,15 @@ export function summarizeNodeDrain(
 const CONFIRMED_MS = 10_000;
 
 /** The time after which a terminating pod counts as stuck. */
-export const terminationDeadline = (endsBy: string): string =>
+export const podTerminationDeadline = (endsBy: string): string =>
   new Date(Date.parse(endsBy) + CONFIRMED_MS).toISOString();
 
 /** Returns the pod as a blocker if it is still terminating after its deadline, naming any finalizers it has. */
-export function stuckTerminating({ pod, endsBy, finalizers }: PodView, now: number): BlockedPod | undefined {
-  if (endsBy === undefined || Date.parse(terminationDeadline(endsBy)) > now) return undefined;
+export function blockerIfStuckTerminating(
+  { pod, endsBy, finalizers }: PodView,
+  now: number,
+): BlockedPod | undefined {
+  if (endsBy === undefined || Date.parse(podTerminationDeadline(endsBy)) > now) return undefined;
   const held = finalizers.length > 0 ? `; finalizer ${finalizers.join(', ')} holds it` : '';
   return {
     pod,
@@ -76,7 +79,7 @@ export function stuckTerminating({ pod, endsBy, finalizers }: PodView, now: numb
 }
 
 /** An order-independent key, for detecting a change in the blocked pods or their reasons. */
-export const blockedPodsKey = (blocked: readonly BlockedPod[]): string =>
+export const blockedPodsFingerprint = (blocked: readonly BlockedPod[]): string =>
   blocked
     .map(({ pod, because }) => `${pod} ${because}`)
     .toSorted()
@@ -131,7 +134,7 @@ function budgetRefusal(
   const [budget] = budgetsMatchingPod(pod, budgets);
   if (budget === undefined) return undefined;
   const counted = serving.filter((other) => budgetsMatchingPod(other, [budget]).length > 0).length;
-  return counted >= budget.desired ? undefined : budgetRefusalText({ ...budget, healthy: counted + 1 });
+  return counted >= budget.desired ? undefined : whyBudgetBlocksEviction({ ...budget, healthy: counted + 1 });
 }
 
 /**

@@ -57,7 +57,7 @@ const source = z
     error: 'no value: "values" requires "chart"',
     path: ['values'],
   });
-export type ResourceSource = z.output<typeof source>;
+export type InitialResourceSource = z.output<typeof source>;
 
 export const initialResourcesSchema = z
   .array(source, { error: 'a list of Kubernetes manifests and Helm charts' })
@@ -85,7 +85,7 @@ export type RenderedResources = z.output<typeof renderedResourcesSchema>;
 
 export const renderedResourcesKey = (digest: string): string => `resources/${digest}.json`;
 
-export const MAX_RENDERED_BYTES = 64 * 2 ** 20;
+export const MAX_RENDERED_RESOURCES_BYTES = 64 * 2 ** 20;
 
 /** The fields that every Kubernetes object must have. */
 export const kubernetesObjectSchema = z.looseObject({
@@ -145,7 +145,7 @@ export const objectRefOf = (
 });
 
 /** Formats object counts by kind, e.g. `1 Deployment, 2 ConfigMap`. */
-export const kindCountsText = ({ kinds }: Pick<RenderedResources, 'kinds'>): string =>
+export const formatObjectCountsByKind = ({ kinds }: Pick<RenderedResources, 'kinds'>): string =>
   Object.entries(kinds)
     .map(([kind, count]) => `${count} ${kind}`)
     .join(', ') || 'no objects';

@@ -43,5 +43,5 @@ const CLOCK_SKEW_MS = 10_000;
  * Whether the pod was created after its node was cordoned. Such a pod tolerates the cordon and would return after
  * every eviction, so a drain leaves it running until the machine is terminated, like a DaemonSet pod.
  */
-export const createdAfterCordon = ({ createdAt }: PodView, cordonedAt: string): boolean =>
+export const wasPodCreatedAfterCordon = ({ createdAt }: PodView, cordonedAt: string): boolean =>
   Date.parse(createdAt) > Date.parse(cordonedAt) + CLOCK_SKEW_MS;

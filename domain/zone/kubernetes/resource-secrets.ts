@@ -4,7 +4,7 @@
  * them to the zone's border in the same way as the secrets of a service.
  */
 import { z } from 'zod';
-import type { KubernetesObject, ResourceSource } from './initial-resources.ts';
+import type { KubernetesObject, InitialResourceSource } from './initial-resources.ts';
 
 /** The id that a border sends to the signer to get the initial resources' Secrets. It is not a valid service name. */
 export const RESOURCE_SECRETS_ID = 'initial_resources';
@@ -20,7 +20,7 @@ export const resourceSecretsKey = (zone: string): string => `${resourceSecretsFo
 export const resourceSecretsSchema = z.record(z.string(), z.string());
 
 /** Maximum total JSON size of all encrypted objects in a zone's initial resources. */
-export const MAX_SEALED_BYTES = 16 * 2 ** 20;
+export const MAX_ENCRYPTED_RESOURCES_BYTES = 16 * 2 ** 20;
 
 /**
  * Whether the object is a Secret that must be encrypted. An empty service account token is not: Kubernetes fills it.
@@ -74,8 +74,8 @@ function withoutDerived(value: unknown, field = '', parent = ''): unknown {
 const WITHHELD = 'zonewright.dev/withheld';
 
 /** Replaces a chart's Helm values with a marker. They can contain secrets, and the zone spec is stored unencrypted. */
-export const redactChartValues = (source: ResourceSource): ResourceSource =>
+export const redactChartValues = (source: InitialResourceSource): InitialResourceSource =>
   source.values === undefined ? source : { ...source, values: { [WITHHELD]: true } };
 
-export const hasRedactedChartValues = (source: ResourceSource | undefined): boolean =>
+export const hasRedactedChartValues = (source: InitialResourceSource | undefined): boolean =>
   source?.values?.[WITHHELD] !== undefined;

@@ -13,7 +13,7 @@ export interface HelmHook<T> {
 }
 
 /** The objects of a manifest or chart, grouped by Helm install phase. A plain manifest has only `objects`. */
-export interface InstallPhases<T> {
+export interface ObjectsByHelmInstallPhase<T> {
   /** The CustomResourceDefinitions in a chart's `crds/` folder. */
   readonly definitions?: readonly T[];
   readonly preInstall?: readonly HelmHook<T>[];
@@ -31,7 +31,7 @@ export interface ApplyStage {
 }
 
 /** A rendered manifest or chart as saved in the zone store. Release 0.2.0 wrote only `namespace` and `objects`. */
-export interface RenderedDocument {
+export interface RenderedManifestOrChart {
   /** The default namespace for objects that set none. */
   readonly namespace: string;
   /** The Kubernetes objects, in the order in which they are applied. */
@@ -46,7 +46,7 @@ export interface RenderedDocument {
   readonly sealed?: { readonly entry: string; readonly objects: readonly number[] };
 }
 
-export type StagedDocument = Required<Omit<RenderedDocument, 'sealed'>>;
+export type StagedManifestOrChart = Required<Omit<RenderedManifestOrChart, 'sealed'>>;
 
 interface SourcedObject {
   readonly object: KubernetesObject;
@@ -135,10 +135,10 @@ class StageList {
  * @param existing the namespaces and APIs that the cluster will already have, in the format of `providedNamespacesAndApis`
  */
 export function planApplyStages(
-  { definitions = [], preInstall = [], objects, postInstall = [] }: InstallPhases<SourcedObject>,
+  { definitions = [], preInstall = [], objects, postInstall = [] }: ObjectsByHelmInstallPhase<SourcedObject>,
   namespace: string,
   existing: ReadonlySet<string>,
-): StagedDocument {
+): StagedManifestOrChart {
   const list = new StageList();
   const early = list.add(definitions);
   list.run('apply', early);

@@ -1,4 +1,11 @@
-import { addressOf, formatAddress, formatCidr, parseCidr, subnetOf, type Cidr } from '../../network/cidr.ts';
+import {
+  nthAddressInCidr,
+  formatAddress,
+  formatCidr,
+  parseCidr,
+  nthSubnetOfCidr,
+  type Cidr,
+} from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 
 /**
@@ -49,7 +56,9 @@ export interface AddressPlanInput {
 
 /** Returns the default VPC range (a /23) of a zone. Throws a `RangeError` if an index is out of range. */
 export function zoneCidr(environmentIndex: number, zoneIndex: number): string {
-  return formatCidr(subnetOf(subnetOf(parseCidr(ADDRESS_SPACE), 7, environmentIndex), 4, zoneIndex));
+  return formatCidr(
+    nthSubnetOfCidr(nthSubnetOfCidr(parseCidr(ADDRESS_SPACE), 7, environmentIndex), 4, zoneIndex),
+  );
 }
 
 /** Computes a zone's VPC range, subnets and cluster IPs. Throws a `RangeError` if an index is out of range. */
@@ -64,12 +73,12 @@ export function zoneAddresses(input: AddressPlanInput): ZoneAddresses {
       if (availabilityZone === undefined) {
         throw new RangeError(`Cannot place subnet "${name}": there are fewer than 3 availability zones`);
       }
-      return { name, cidr: formatCidr(subnetOf(vpc, 3, at)), availabilityZone };
+      return { name, cidr: formatCidr(nthSubnetOfCidr(vpc, 3, at)), availabilityZone };
     }),
     podCidr: input.podCidr,
     serviceCidr: input.serviceCidr,
-    apiServiceIp: formatAddress(addressOf(services, 1)),
-    dnsServiceIp: formatAddress(addressOf(services, 10)),
+    apiServiceIp: formatAddress(nthAddressInCidr(services, 1)),
+    dnsServiceIp: formatAddress(nthAddressInCidr(services, 10)),
   };
 }
 
@@ -90,8 +99,8 @@ const ROLE_OFFSETS: Readonly<
  *
  * @param vpcCidr default: a /23
  */
-export function slotCount(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
-  const last = 2 ** (32 - subnetOf(parseCidr(vpcCidr), 3, 0).prefix) - 1;
+export function maxMachinesOfRole(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
+  const last = 2 ** (32 - nthSubnetOfCidr(parseCidr(vpcCidr), 3, 0).prefix) - 1;
   return (
     ((role === 'worker' ? last : ROLE_OFFSETS.worker.from) - ROLE_OFFSETS[role].from) *
     AVAILABILITY_ZONE_COUNT
@@ -102,7 +111,7 @@ export function slotCount(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
  * Returns the ranges of a public subnet to reserve for borders, so that AWS does not assign them to a load balancer.
  */
 export const reservedBorderCidrs = (subnetCidr: string): string[] => {
-  const at = (index: number) => formatAddress(addressOf(parseCidr(subnetCidr), index));
+  const at = (index: number) => formatAddress(nthAddressInCidr(parseCidr(subnetCidr), index));
   return [`${at(8)}/29`, `${at(16)}/30`];
 };
 
@@ -110,7 +119,7 @@ export const reservedBorderCidrs = (subnetCidr: string): string[] => {
 export const maxDirectors = ({ director }: { readonly director: { readonly count: number } }): number =>
   Math.max(AVAILABILITY_ZONE_COUNT, director.count);
 
-export interface SlotAddress {
+export interface MachineSlotAddress {
   readonly subnet: SubnetName;
   readonly availabilityZone: string;
   readonly privateIp: string;
@@ -122,8 +131,12 @@ export interface SlotAddress {
  *
  * @throws {RangeError} when the role has no such slot
  */
-export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: number): SlotAddress {
-  const slots = slotCount(role, addresses.vpcCidr);
+export function addressOfMachineSlot(
+  addresses: ZoneAddresses,
+  role: MachineRole,
+  slot: number,
+): MachineSlotAddress {
+  const slots = maxMachinesOfRole(role, addresses.vpcCidr);
   if (!Number.isInteger(slot) || slot < 0 || slot >= slots) {
     throw new RangeError(
       `Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1} (a slot is a machine number with a reserved IP address)`,
@@ -132,18 +145,18 @@ export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: n
   const { tier, from } = ROLE_OFFSETS[role];
   const at = (tier === 'public' ? 0 : AVAILABILITY_ZONE_COUNT) + (slot % AVAILABILITY_ZONE_COUNT);
   const { name, cidr, availabilityZone } = addresses.subnets[at]!;
-  const address = addressOf(parseCidr(cidr), from + Math.floor(slot / AVAILABILITY_ZONE_COUNT));
+  const address = nthAddressInCidr(parseCidr(cidr), from + Math.floor(slot / AVAILABILITY_ZONE_COUNT));
   return { subnet: name, availabilityZone, privateIp: formatAddress(address) };
 }
 
 /** Returns every IP address that is reserved for a director, in order, whether or not that director exists. */
 export const directorAddresses = (addresses: ZoneAddresses, slots: number): string[] =>
-  Array.from({ length: slots }, (_, slot) => slotAddress(addresses, 'director', slot).privateIp);
+  Array.from({ length: slots }, (_, slot) => addressOfMachineSlot(addresses, 'director', slot).privateIp);
 
 const NODE_POD_PREFIX = 24;
 
 /** How many nodes a pod range has room for. */
-export const podCidrNodeCapacity = (podCidr: string): number =>
+export const maxNodesInPodCidr = (podCidr: string): number =>
   2 ** (NODE_POD_PREFIX - parseCidr(podCidr).prefix);
 
 /**
@@ -153,9 +166,9 @@ export const podCidrNodeCapacity = (podCidr: string): number =>
  */
 export function nodePodCidr(podCidr: string, slot: number): string {
   const range: Cidr = parseCidr(podCidr);
-  return formatCidr(subnetOf(range, NODE_POD_PREFIX - range.prefix, slot));
+  return formatCidr(nthSubnetOfCidr(range, NODE_POD_PREFIX - range.prefix, slot));
 }
 
 /** The private address of the NAT gateway in availability zone `at` (from 0): just below the first border address. */
 export const natIp = ({ subnets }: ZoneAddresses, at: number): string =>
-  formatAddress(addressOf(parseCidr(subnets[at]!.cidr), ROLE_OFFSETS.border.from - 1));
+  formatAddress(nthAddressInCidr(parseCidr(subnets[at]!.cidr), ROLE_OFFSETS.border.from - 1));

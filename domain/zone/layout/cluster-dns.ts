@@ -5,7 +5,7 @@ const SERVERS = { 'k8s-app': 'kube-dns' };
 const targetPort = 1053;
 
 /** Builds the `kube-dns` Service. Each pod's DNS queries go to the CoreDNS instance on its own node. */
-export const dnsService = (clusterIP: string): KubernetesObject => ({
+export const kubeDnsService = (clusterIP: string): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: { name: 'kube-dns', namespace: 'kube-system', labels: SERVERS },

@@ -2,7 +2,7 @@ import { parseMachineName } from './machine-names.ts';
 import { AZ_LETTERS } from './addresses.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { borderAddressStep, natAddressStep, type AzLetter } from '../steps/network-steps.ts';
-import { addressesOf } from './layout.ts';
+import { zoneAddressesFromSpec } from './layout.ts';
 
 /** A zone's public endpoints and egress addresses. */
 export interface ZoneEndpoints {
@@ -35,6 +35,6 @@ export function zoneEndpoints(manifest: ZoneManifest): ZoneEndpoints {
     leavesBy: Object.fromEntries(
       AZ_LETTERS.flatMap((letter) => addressAt(natAddressStep(letter)).map((address) => [letter, address])),
     ),
-    network: addressesOf(spec).vpcCidr,
+    network: zoneAddressesFromSpec(spec).vpcCidr,
   };
 }

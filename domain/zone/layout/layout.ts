@@ -1,8 +1,14 @@
 import type { MachineRole } from '../../pki/facts.ts';
 import type { Volume } from '../../volume.ts';
-import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddresses } from './addresses.ts';
+import {
+  nodePodCidr,
+  addressOfMachineSlot,
+  zoneAddresses,
+  type SubnetName,
+  type ZoneAddresses,
+} from './addresses.ts';
 import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
-import { groupLabels, NO_PODS_LABEL } from '../spec/node-labels.ts';
+import { labelsForSchedulingGroups, NO_PODS_LABEL } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
@@ -60,11 +66,11 @@ export const initialZoneLayout = (spec: ZoneSpec, facts: ZoneFacts): ZoneLayout 
 
 /** The machines that a new zone is created with. */
 export const initialMachines = (spec: ZoneSpec): MachinePlan[] => [
-  ...indices(spec.border.count).map((slot) => placeMachine(spec, 'border', slot)),
-  ...indices(spec.director.count).map((slot) => placeMachine(spec, 'director', slot)),
+  ...indices(spec.border.count).map((slot) => planMachineInSlot(spec, 'border', slot)),
+  ...indices(spec.director.count).map((slot) => planMachineInSlot(spec, 'director', slot)),
   ...spec.workers
     .flatMap((pool, at) => indices(pool.count).map(() => at))
-    .map((pool, slot) => placeMachine(spec, 'worker', slot, pool)),
+    .map((pool, slot) => planMachineInSlot(spec, 'worker', slot, pool)),
 ];
 
 /** The layout of a zone with the given machines, which can differ from the spec after joins and removals. */
@@ -77,11 +83,11 @@ export const zoneLayoutWithMachines = (
   facts,
   zone: zoneName(spec.zone),
   domain: zoneDomain(spec),
-  addresses: addressesOf(spec),
+  addresses: zoneAddressesFromSpec(spec),
   machines,
 });
 
-export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
+export const zoneAddressesFromSpec = (spec: ZoneSpec): ZoneAddresses =>
   zoneAddresses({
     environmentIndex: spec.environment.index,
     zoneIndex: spec.zone,
@@ -97,7 +103,7 @@ export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
  * @param pool for a worker node, the index of its pool in `spec.workers`
  * @throws {RangeError} when there is no such slot or pool
  */
-export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, pool = 0): MachinePlan {
+export function planMachineInSlot(spec: ZoneSpec, role: MachineRole, slot: number, pool = 0): MachinePlan {
   const settings = {
     dataVolume: undefined,
     pods: true,
@@ -114,7 +120,7 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
     rootVolume: { sizeGib: ROOT_GIB[role], ...rootVolume },
     ...pickInstanceOptions(settings),
     ...(dataVolume && { dataVolume: { sizeGib: DATA_GIB, ...dataVolume } }),
-    ...slotAddress(addressesOf(spec), role, slot),
+    ...addressOfMachineSlot(zoneAddressesFromSpec(spec), role, slot),
   };
   const { etcdVolume } = spec.director;
   if (role === 'director' && etcdVolume) {
@@ -124,7 +130,7 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
   const podCidr = nodePodCidr(spec.kubernetes.podCidr, slot);
   const poolLabels = {
     ...labels,
-    ...groupLabels(groups),
+    ...labelsForSchedulingGroups(groups),
     ...(pods === false ? { [NO_PODS_LABEL]: 'true' } : {}),
   };
   return { ...machine, podCidr, labels: nodeLabels(spec, machine, poolLabels) };
@@ -132,7 +138,7 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
 
 /** Plans a worker node outside EC2. It gets its name and pod CIDR from its number (`slot`), and is in no node pool. */
 export function planExternalHost(spec: ZoneSpec, slot: number, host: ExternalHost): MachinePlan {
-  const { name, role, subnet } = placeMachine(spec, 'worker', slot);
+  const { name, role, subnet } = planMachineInSlot(spec, 'worker', slot);
   const machine = {
     name,
     role,

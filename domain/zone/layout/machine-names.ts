@@ -3,7 +3,7 @@ import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { borderAddressStep } from '../steps/network-steps.ts';
 
 /** The prefix of a machine's step ids. */
-export const machineStepPrefix = (machine: string): string => `machines/${machine}/`;
+export const machineStepIdPrefix = (machine: string): string => `machines/${machine}/`;
 
 /** Splits a machine name such as `worker-2` into its role and number (`slot`). Returns `undefined` if it is invalid. */
 export function parseMachineName(
@@ -15,8 +15,11 @@ export function parseMachineName(
 }
 
 /** Selects all resources of a machine in the manifest, including a border's Elastic IP. */
-export function machineSelector(machine: string): { readonly prefixes: string[]; readonly steps?: string[] } {
+export function selectorForMachineResources(machine: string): {
+  readonly prefixes: string[];
+  readonly steps?: string[];
+} {
   const named = parseMachineName(machine);
   const address = named?.role === 'border' ? { steps: [borderAddressStep(named.slot)] } : {};
-  return { prefixes: [machineStepPrefix(machine)], ...address };
+  return { prefixes: [machineStepIdPrefix(machine)], ...address };
 }

@@ -2,11 +2,11 @@
 import { isEqualJson } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { parseMachineName } from './machine-names.ts';
-import { placeMachine } from './layout.ts';
+import { planMachineInSlot } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
-import { nodeAcceptsPods, groupLabels } from '../spec/node-labels.ts';
+import { nodeAcceptsPods, labelsForSchedulingGroups } from '../spec/node-labels.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/replace.ts';
 import { isExternalHostId } from '../../hosts.ts';
 
@@ -14,7 +14,7 @@ import { isExternalHostId } from '../../hosts.ts';
  * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
  * `lacking` has the index of a pool once for each node that the pool is missing.
  */
-export function compareWorkersWithPools(next: ZoneManifest): {
+export function compareWorkerNodesWithPools(next: ZoneManifest): {
   readonly leaving: string[];
   readonly lacking: number[];
   /** For each worker node that stays, the index of its node pool in `spec.workers`, keyed by machine name. */
@@ -58,7 +58,7 @@ export function compareWorkersWithPools(next: ZoneManifest): {
 
 function labelsIn({ spec }: ZoneManifest, pool: number): [string, string][] {
   const { labels = {}, groups = [] } = spec.workers[pool] ?? {};
-  return Object.entries({ ...labels, ...groupLabels(groups) });
+  return Object.entries({ ...labels, ...labelsForSchedulingGroups(groups) });
 }
 
 /** Whether a worker node has all the labels and groups of a pool. */
@@ -76,7 +76,7 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
   const actual = planOfInstance(next, machine);
   if (actual === undefined || instanceIdOfMachine(next, machine) === undefined) return false;
   const { role = 'worker', slot = 0 } = parseMachineName(machine) ?? {};
-  const wanted = placeMachine(spec, role, slot, pool);
+  const wanted = planMachineInSlot(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
   if (nodeAcceptsPods(labels) !== nodeAcceptsPods(nodeLabelsInManifest(machine, next.made))) return false;
   return (

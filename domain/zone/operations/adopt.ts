@@ -6,10 +6,10 @@ import { kinds, resources, type Kind } from '../../resources/index.ts';
 import type { StoredSchedule } from '../../schedules.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
-import type { StoredWatch } from './watch.ts';
+import type { StoredZoneWatchInput } from './watch.ts';
 
 /** The resource kinds that AWS can list by tag and that have the same ids there as in the zone manifest. */
-export const TAG_LISTABLE_KINDS: readonly Kind[] = kinds.filter(
+export const RESOURCE_KINDS_LISTABLE_BY_TAG: readonly Kind[] = kinds.filter(
   (kind) => resources[kind].identity !== 'name',
 );
 
@@ -43,7 +43,7 @@ export interface AdoptionPlan {
   /** True if the adoption will delete the tagged resources that are not in the manifest. */
   readonly removes: boolean;
   /** The stored settings of the ZoneWatch workflow to restart, or null if there is none. */
-  readonly watch: StoredWatch | null;
+  readonly watch: StoredZoneWatchInput | null;
   readonly schedules: readonly Pick<StoredSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
   /** One error message for each stored schedule that is unreadable and therefore will not be recreated. */
   readonly unreadable?: readonly string[];
@@ -54,7 +54,7 @@ export interface AdoptionInput {
   readonly manifest: ZoneManifest;
   readonly holding: Pick<LockState, 'holders'>;
   readonly listed: readonly ListedResource[];
-  readonly watch: StoredWatch | undefined;
+  readonly watch: StoredZoneWatchInput | undefined;
   readonly schedules: readonly StoredSchedule[];
   readonly unreadable?: readonly string[];
 }

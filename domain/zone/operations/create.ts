@@ -1,11 +1,11 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { validateSteps, type PlannedStep, type StepName } from '../../plan.ts';
-import { iamSteps, authoritySteps } from '../steps/access-steps.ts';
+import { iamSteps, certificateAuthoritySteps } from '../steps/access-steps.ts';
 import type { ZoneAddresses } from '../layout/addresses.ts';
 import { balancerSteps } from '../steps/load-balancer-steps.ts';
 import { etcdEndpoints } from '../layout/machine-config.ts';
 import {
-  managesDelegation,
+  managesDnsDelegation,
   DELEGATION_STEP,
   dnsSteps,
   HOSTED_ZONE_STEP,
@@ -21,7 +21,7 @@ import {
   type ZoneLayout,
 } from '../layout/layout.ts';
 import {
-  nodeAdmissionStep,
+  nodeAdmissionStepId,
   instanceStep,
   machineSteps,
   type RenderUserData,
@@ -30,7 +30,7 @@ import { borderAddressStep, networkSteps } from '../steps/network-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
-import { joinsAfterActivation, withLateJoinSteps } from './waves.ts';
+import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
@@ -47,7 +47,7 @@ export interface ZonePlan {
   readonly addresses: ZoneAddresses;
   readonly machines: readonly MachinePlan[];
   readonly steps: readonly PlannedStep[];
-  readonly gates: readonly ZoneGate[];
+  readonly gates: readonly ZoneCreationCheck[];
   /** Initial Kubernetes resources. Absent if there are none. */
   readonly resources?: readonly RenderedResources[];
   /** Rules for replacing unhealthy machines automatically. Absent if automatic replacement is disabled. */
@@ -78,9 +78,9 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
       ...securityGroupSteps(layout),
       ...balancerSteps(layout),
       ...iamSteps(layout),
-      ...authoritySteps(layout),
+      ...certificateAuthoritySteps(layout),
       ...dnsSteps(layout),
-      ...withLateJoinSteps(layout, machineSteps(layout, userDataOf)),
+      ...addNodeStepsForLateJoiners(layout, machineSteps(layout, userDataOf)),
     ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
@@ -97,7 +97,7 @@ export function canonicalPlanJson(plan: ZonePlan): string {
 }
 
 /** Waits until the zone's domain is delegated. No machine boots before that. */
-export interface DelegationGate {
+export interface DnsDelegationCheck {
   readonly gate: 'delegation';
   readonly domain: string;
   /** The parent domain, which must hold the NS records. */
@@ -110,7 +110,7 @@ export interface DelegationGate {
 }
 
 /** The final health check. The zone becomes active only after it passes. */
-export interface HealthGate {
+export interface FinalZoneHealthCheck {
   readonly gate: 'health';
   readonly etcdEndpoints: readonly string[];
   readonly apiEndpoint: string;
@@ -121,19 +121,19 @@ export interface HealthGate {
   readonly after: readonly string[];
 }
 
-export type ZoneGate = DelegationGate | HealthGate;
+export type ZoneCreationCheck = DnsDelegationCheck | FinalZoneHealthCheck;
 
-function zoneGates(layout: ZoneLayout): ZoneGate[] {
+function zoneGates(layout: ZoneLayout): ZoneCreationCheck[] {
   const { domain, spec } = layout;
-  const workers = machinesWithRole(layout, 'worker').filter((worker) => !joinsAfterActivation(worker));
+  const workers = machinesWithRole(layout, 'worker').filter((worker) => !joinsAfterZoneIsActive(worker));
   return [
     {
       gate: 'delegation',
       domain,
       parent: spec.environment.domain,
       nameServersOf: HOSTED_ZONE_STEP,
-      byHand: !managesDelegation(layout),
-      after: managesDelegation(layout) ? [DELEGATION_STEP] : [HOSTED_ZONE_STEP],
+      byHand: !managesDnsDelegation(layout),
+      after: managesDnsDelegation(layout) ? [DELEGATION_STEP] : [HOSTED_ZONE_STEP],
     },
     {
       gate: 'health',
@@ -146,7 +146,7 @@ function zoneGates(layout: ZoneLayout): ZoneGate[] {
           borderAddressStep(slot),
         ]),
       ),
-      after: [...workers.map(({ name }) => nodeAdmissionStep(name)), ...publicDnsStepIds(layout)],
+      after: [...workers.map(({ name }) => nodeAdmissionStepId(name)), ...publicDnsStepIds(layout)],
     },
   ];
 }

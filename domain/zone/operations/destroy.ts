@@ -1,7 +1,7 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { resources, type Kind } from '../../resources/index.ts';
 import { iamRoleStep } from '../steps/access-steps.ts';
-import { httpsFolder } from '../spec/https.ts';
+import { httpsCertificatesFolder } from '../spec/https.ts';
 import { isDeletedImplicitly, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 
 export interface DestroyStep extends ManifestEntry {
@@ -40,7 +40,7 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
 }
 
 /** Returns the next resources to delete, in parallel. Empty if all that remain are deleted implicitly with a parent. */
-export const nextToDelete = (manifest: ZoneManifest): DestroyStep[] =>
+export const nextResourcesToDelete = (manifest: ZoneManifest): DestroyStep[] =>
   planDestroy(manifest).find((layer) => !layer.some(isDeletedImplicitly)) ?? [];
 
 /** Returns the ids of the steps that an entry depends on. If the manifest does not say, returns all earlier steps. */
@@ -59,15 +59,15 @@ const withSummary = (entry: ManifestEntry): DestroyStep => ({
 });
 
 /** The hash that a user approves to destroy a zone. It covers exactly the resources in the manifest. */
-export const destroyHash = ({ zone, made }: Pick<ZoneManifest, 'zone' | 'made'>): string =>
+export const hashOfDestroyPlan = ({ zone, made }: Pick<ZoneManifest, 'zone' | 'made'>): string =>
   sha256Hex(canonicalJson({ destroy: zone, made: made.map(({ step, ref }) => [step, ref?.id ?? null]) }));
 
 /** The zone store prefixes that machines write to: one per IAM role, and the borders' shared HTTPS folder. */
-export const machineStorePrefixes = (
+export const storePrefixesWrittenByMachines = (
   zone: string,
   made: readonly Pick<ManifestEntry, 'kind' | 'step' | 'ref'>[],
 ): string[] =>
   made.flatMap(({ kind, step, ref }) => [
     ...(kind === 'role' && ref !== undefined ? [`machines/${ref.id}:`] : []),
-    ...(step === iamRoleStep('border') ? [httpsFolder(zone)] : []),
+    ...(step === iamRoleStep('border') ? [httpsCertificatesFolder(zone)] : []),
   ]);

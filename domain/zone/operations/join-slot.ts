@@ -4,8 +4,8 @@ import type { MachineRole } from '../../pki/facts.ts';
 import {
   AVAILABILITY_ZONE_COUNT,
   maxDirectors,
-  podCidrNodeCapacity,
-  slotCount,
+  maxNodesInPodCidr,
+  maxMachinesOfRole,
 } from '../layout/addresses.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneOverview } from '../state/manifest.ts';
@@ -13,7 +13,7 @@ import type { ZoneSpec } from '../spec/spec.ts';
 
 /** The number of worker nodes that the zone has both addresses and pod CIDRs for. */
 export const maxWorkerNodes = ({ kubernetes, network }: ZoneSpec): number =>
-  Math.min(slotCount('worker', network.cidr), podCidrNodeCapacity(kubernetes.podCidr));
+  Math.min(maxMachinesOfRole('worker', network.cidr), maxNodesInPodCidr(kubernetes.podCidr));
 
 /** Returns the number (slot) for a joining machine: the one in the requested name, or else the lowest unused one. */
 export function chooseMachineSlot(
@@ -21,9 +21,11 @@ export function chooseMachineSlot(
   role: MachineRole,
   machine?: string,
 ): number {
-  const slots = { director: maxDirectors(spec), border: slotCount('border'), worker: maxWorkerNodes(spec) }[
-    role
-  ];
+  const slots = {
+    director: maxDirectors(spec),
+    border: maxMachinesOfRole('border'),
+    worker: maxWorkerNodes(spec),
+  }[role];
   if (machine === undefined) {
     const [free] = freeSlots(role, slots, machines);
     if (free !== undefined) return free;
@@ -51,7 +53,7 @@ function freeSlots(role: MachineRole, slots: number, machines: readonly string[]
 }
 
 /** Free worker node names in ascending order. */
-export const freeWorkerNames = (spec: ZoneSpec, machines: readonly string[]): string[] =>
+export const unusedWorkerNodeNames = (spec: ZoneSpec, machines: readonly string[]): string[] =>
   freeSlots('worker', maxWorkerNodes(spec), machines).map((slot) => `worker-${slot}`);
 
 /** The index of a machine's availability zone, from 0. */

@@ -1,7 +1,7 @@
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { ExternalHost } from '../../hosts.ts';
-import { machineKeys } from '../../machine-config.ts';
+import { zoneStoreKeysOfMachine } from '../../machine-config.ts';
 import { cidrContains, parseCidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, output, type PlannedStep } from '../../plan.ts';
@@ -12,11 +12,11 @@ import { inheritLabels } from './label.ts';
 import {
   zoneLayoutWithMachines,
   planExternalHost,
-  placeMachine,
+  planMachineInSlot,
   type MachinePlan,
   type ZoneLayout,
 } from '../layout/layout.ts';
-import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
+import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
 import { machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
 import {
   zoneOverview,
@@ -27,7 +27,7 @@ import {
   type ZoneManifest,
 } from '../state/manifest.ts';
 import { borderAddressSteps, ROUTE_TABLES, routeTableStep } from '../steps/network-steps.ts';
-import { withNodeStep } from '../steps/node-step.ts';
+import { withKubernetesNodeStep } from '../steps/node-step.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
 import { requireExistingResources } from '../state/used-by.ts';
 
@@ -89,21 +89,23 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   const slot = chooseMachineSlot(about, role, request.machine);
   const placed = host
     ? planExternalHost(spec, slot, host)
-    : placeMachine(spec, role, slot, role === 'worker' ? chooseWorkerPool(about, request.pool) : 0);
+    : planMachineInSlot(spec, role, slot, role === 'worker' ? chooseWorkerPool(about, request.pool) : 0);
   const machine =
     request.labels === undefined
       ? placed
       : { ...placed, labels: inheritLabels(request.labels, placed.labels) };
   const others = about.machines.flatMap((name) => parseMachineName(name) ?? []);
   const layout = zoneLayoutWithMachines(spec, { ...facts, imageId: about.imageId }, [
-    ...others.filter((one) => one.role !== 'worker').map((one) => placeMachine(spec, one.role, one.slot)),
+    ...others
+      .filter((one) => one.role !== 'worker')
+      .map((one) => planMachineInSlot(spec, one.role, one.slot)),
     machine,
   ]);
-  const prefix = machineStepPrefix(machine.name);
+  const prefix = machineStepIdPrefix(machine.name);
   const own = machineSteps(layout, (config) =>
     userDataOf(role === 'director' ? joiningDirectorConfig(config) : config),
   ).filter(({ step }) => step.startsWith(prefix));
-  const steps = { worker: withNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
+  const steps = { worker: withKubernetesNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
     layout,
     machine,
     asHost(layout, machine, own),
@@ -119,7 +121,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
  * @param parts manifest entries, including at least those in `needs`
  * @throws {ZonewrightError} `Conflict` if the zone lacks a needed resource
  */
-export function completeJoinPlan(
+export function buildFinalJoinPlan(
   { layout, machine, steps, needs }: JoinSteps,
   parts: readonly ManifestEntry[],
 ): JoinPlan {
@@ -151,7 +153,7 @@ export function planJoin(
   if (request.host) mustAcceptHost(manifest, request.role, request.host);
   const about = zoneOverview(manifest);
   const machines = [...about.machines, ...first];
-  return completeJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
+  return buildFinalJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
 }
 
 const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [
@@ -185,7 +187,7 @@ function asHost(
   }));
   const prefix = {
     ...output(iamRoleStep('worker')),
-    format: machineKeys(`{}:${host.id}`, layout.facts.storePrefix).prefix,
+    format: zoneStoreKeysOfMachine(`{}:${host.id}`, layout.facts.storePrefix).prefix,
   };
   const changed = (step: PlannedStep): PlannedStep => {
     if (step.kind === 'route') return { ...step, plan: { ...step.plan, target } };

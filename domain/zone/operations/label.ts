@@ -5,7 +5,7 @@ import type { PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import { labelKey, labelValue } from '../spec/fields.ts';
-import { nodeAdmissionStep } from '../steps/machine-steps.ts';
+import { nodeAdmissionStepId } from '../steps/machine-steps.ts';
 import { assertZoneActive, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { GROUP_LABEL_PREFIX, schedulingGroupsInLabels } from '../spec/node-labels.ts';
 import { ownProperty } from '../../input/parse.ts';
@@ -62,7 +62,7 @@ export function planLabels(
 ): LabelPlan {
   assertZoneActive(manifest);
   const { zone, environment, domain } = manifest;
-  const found = manifest.made.find(({ step }) => step === nodeAdmissionStep(machine));
+  const found = manifest.made.find(({ step }) => step === nodeAdmissionStepId(machine));
   if (found?.ref === undefined) {
     const why = 'it is not a worker node that has finished joining';
     throw new ZonewrightError('Conflict', `Cannot label ${machine} of zone "${zone}": ${why}`);
@@ -94,7 +94,7 @@ export function planLabels(
 
 /**
  * Describes how a change of a node's scheduling groups affects each service. No service moves before its next rollout.
- * The texts are hashed with the plan, so reword them only in `displayText`.
+ * The texts are hashed with the plan, so reword them only in `rewordForDisplay`.
  */
 function affectedServices(
   recorded: Placements,
@@ -116,7 +116,7 @@ function affectedServices(
 }
 
 /** Builds the step that changes a node's labels. `before` has their current values, which a rollback restores. */
-export const labelStep = (
+export const nodeLabelChangeStep = (
   { domain, machine, node, instanceId, labels }: LabelPlan,
   before: WantedLabels,
 ): PlannedStep => ({

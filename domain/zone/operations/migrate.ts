@@ -2,7 +2,7 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { PlannedStep } from '../../plan.ts';
-import { authoritySteps } from '../steps/access-steps.ts';
+import { certificateAuthoritySteps } from '../steps/access-steps.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
 import type { ZoneFacts } from '../layout/facts.ts';
 import { initialZoneLayout } from '../layout/layout.ts';
@@ -13,10 +13,10 @@ import {
   type ManifestEntry,
   type ZoneManifest,
 } from '../state/manifest.ts';
-import { releaseInManifest } from '../state/releases.ts';
+import { inferVersionFromManifestEntry } from '../state/releases.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
-import { borderReplacements, type InSlotReplacement } from './update-core.ts';
+import { borderReplacements, type SameAddressReplacement } from './update-core.ts';
 
 export interface MigrateRequest {
   /** The image of the borders, and of every machine that joins later. */
@@ -37,7 +37,7 @@ export interface MigratePlan {
   readonly authorities: readonly PlannedStep[];
   /** Security groups whose rules differ from those of this release. */
   readonly rules: readonly ResourceUpdate[];
-  readonly borders: readonly InSlotReplacement[];
+  readonly borders: readonly SameAddressReplacement[];
   /** Borders that were replaced while the directors were down, and must still be registered in discovery. */
   readonly register: readonly ManifestEntry[];
   /** Set if the migration must still install cluster DNS and the RBAC roles for users. */
@@ -65,7 +65,9 @@ export function planMigration(
   const facts = { ...manifest.facts, temporal };
   const layout = initialZoneLayout(spec, facts);
   const existing = resourceRefsByStep(made);
-  const authorities = withZoneTags(layout, authoritySteps(layout)).filter(({ step }) => !existing.has(step));
+  const authorities = withZoneTags(layout, certificateAuthoritySteps(layout)).filter(
+    ({ step }) => !existing.has(step),
+  );
   const rules = planResourceUpdates(
     made,
     securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
@@ -112,7 +114,9 @@ const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
   bootstrapped === undefined &&
   made.some(
     (entry) =>
-      entry.kind === 'instance' && entry.owner.role === 'director' && releaseInManifest(entry) === '0.1.0',
+      entry.kind === 'instance' &&
+      entry.owner.role === 'director' &&
+      inferVersionFromManifestEntry(entry) === '0.1.0',
   );
 
 /** Whether the entry is for a replaced machine whose successor is not yet registered in service discovery. */

@@ -1,15 +1,15 @@
 import { costsText, type Costs } from '../../costs.ts';
 import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
-import { outputsUsed, resolveOutputs, type PlannedStep } from '../../plan.ts';
+import { findOutputReferences, resolveOutputs, type PlannedStep } from '../../plan.ts';
 import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
 import { securityGroupRuleLines } from './amend.ts';
-import { kindCountsText } from '../kubernetes/initial-resources.ts';
+import { formatObjectCountsByKind } from '../kubernetes/initial-resources.ts';
 import { labelsText, inheritLabels } from './label.ts';
-import { selfReplaceText } from '../spec/machine-fields.ts';
+import { formatAutoReplaceSettings } from '../spec/machine-fields.ts';
 import { manifestKey } from '../state/manifest.ts';
 import { delegationPlanLines, type DelegationStatus } from '../dns/delegation.ts';
 import type { MachinePlan } from '../layout/layout.ts';
-import type { ZoneGate, ZonePlan } from './create.ts';
+import type { ZoneCreationCheck, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 
 const GROUPS = {
@@ -53,7 +53,9 @@ export function formatZonePlan(
       `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,
       `  costs     ${costsText(costs)}`,
       ...(quotas === '' ? [] : [`  quotas    with this zone ${quotas}`]),
-      ...(plan.selfReplace === undefined ? [] : [`  watch     ${selfReplaceText(plan.selfReplace)}`]),
+      ...(plan.selfReplace === undefined
+        ? []
+        : [`  watch     ${formatAutoReplaceSettings(plan.selfReplace)}`]),
       "  undo      abort before the zone is up to delete everything except the account's delegation set",
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
@@ -64,7 +66,7 @@ export function formatZonePlan(
     ...Object.entries(GROUPS).flatMap(([group, title]) => groupBlock(group, title, steps)),
     ...(initial.length === 0
       ? []
-      : [['Initial resources', ...columns(initial.map((one) => [one.name, kindCountsText(one)]))]]),
+      : [['Initial resources', ...columns(initial.map((one) => [one.name, formatObjectCountsByKind(one)]))]]),
     ...(naming === undefined
       ? []
       : [[`Delegation of ${domain}`, ...delegationPlanLines(naming, !isByHand(gates))]]),
@@ -116,10 +118,10 @@ function groupBlock(group: string, title: string, steps: readonly PlannedStep[])
   ];
 }
 
-const isByHand = (gates: readonly ZoneGate[]): boolean =>
+const isByHand = (gates: readonly ZoneCreationCheck[]): boolean =>
   gates.some((gate) => gate.gate === 'delegation' && gate.byHand);
 
-function gateText(gate: ZoneGate): string {
+function gateText(gate: ZoneCreationCheck): string {
   if (gate.gate === 'health') {
     return `health: etcd, API server at ${gate.apiEndpoint}, ${gate.nodes.length} node(s), public names`;
   }
@@ -140,7 +142,7 @@ export function ingressRuleLines({ steps }: ZonePlan): string[] {
     resolveOutputs(
       plan,
       new Map(
-        outputsUsed(plan).map(({ $from }) => [
+        findOutputReferences(plan).map(({ $from }) => [
           $from,
           { id: `${steps.find(({ step }) => step === $from)?.role}s` },
         ]),

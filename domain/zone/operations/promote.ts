@@ -7,7 +7,7 @@ import { zoneEndpoints } from '../layout/endpoints.ts';
 import {
   toTrafficRecord,
   zonesBehindWildcardRecord,
-  zoneOfRecord,
+  zoneTargetedByDnsRecord,
   type TrafficRecord,
   type Route53RecordSet,
 } from '../dns/environment-records.ts';
@@ -83,7 +83,7 @@ export function planPromotion(
     .filter(({ Name }) => moving.includes(normalizeDnsName(Name)))
     .flatMap((set) => toTrafficRecord(set, environment, zone) ?? []);
   const wildcard = before.filter(({ name }) => name === moving[0]);
-  const isOther = (record: TrafficRecord) => zoneOfRecord(environment, record) !== zone;
+  const isOther = (record: TrafficRecord) => zoneTargetedByDnsRecord(environment, record) !== zone;
   const { promoted: from } = zonesBehindWildcardRecord(
     environment,
     wildcard.some(isOther) ? wildcard.filter(isOther) : wildcard,

@@ -4,8 +4,8 @@ import { nodeName, type MachineRole } from '../../pki/facts.ts';
 import type { PlannedStep } from '../../plan.ts';
 import type { EtcdMembership } from '../../resources/etcd-member.ts';
 import { etcdMembersOf } from '../steps/director-steps.ts';
-import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
-import { placeMachine } from '../layout/layout.ts';
+import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
+import { planMachineInSlot } from '../layout/layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import {
   assertZoneActive,
@@ -49,7 +49,7 @@ export interface RemovePlan {
 }
 
 /** Why a removal cannot be aborted after its commit point. Shown by `explain` and when an abort is refused. */
-export const REMOVAL_COMMIT_REASON = 'its machine is being terminated, which cannot be undone';
+export const IRREVERSIBLE_REMOVAL_REASON = 'its machine is being terminated, which cannot be undone';
 
 /**
  * Plans the removal of one machine. Pure, so the CLI and the workflow compute the same plan.
@@ -91,7 +91,7 @@ export function planMachineRemoval(
     role,
     instanceId: instanceId ?? '',
     ...(role === 'worker' && instanceId !== undefined ? { node: nodeName({ instanceId, role }) } : {}),
-    ...(role === 'director' ? { members: etcdMembersOf(placeMachine(about.spec, role, slot)) } : {}),
+    ...(role === 'director' ? { members: etcdMembersOf(planMachineInSlot(about.spec, role, slot)) } : {}),
     force,
     last,
     parts: going.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
@@ -105,7 +105,7 @@ export function drainSteps({ domain, machine, instanceId, node = '' }: RemovePla
   readonly off: readonly PlannedStep[];
 } {
   const common = { name: `${domain}-${machine}`, role: 'worker', plan: { node, instanceId } };
-  const step = (name: string) => `${machineStepPrefix(machine)}${name}`;
+  const step = (name: string) => `${machineStepIdPrefix(machine)}${name}`;
   return {
     leave: [
       {

@@ -2,7 +2,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import type { Kind } from '../../resources/index.ts';
-import { completeJoinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
+import { buildFinalJoinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
@@ -22,7 +22,7 @@ const REPLACED_KINDS: readonly Kind[] = [
   'node-admission',
 ];
 
-export interface InSlotReplacementPlan {
+export interface SameAddressReplacementPlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
   /** The zone's machine counts. If a role has only one machine, it is unavailable during the replacement. */
@@ -41,19 +41,19 @@ export const hasResourcesToTakeOver = (parts: readonly ManifestEntry[]): boolean
  * @param parts all manifest entries of the machine, whose instance might already be gone
  * @param like the node pool and labels to give a new worker node
  */
-export function planReplaceInSlot(
+export function planSameAddressReplacement(
   manifest: ZoneManifest,
   parts: readonly ManifestEntry[],
   request: Omit<RemoveRequest, 'last'>,
   userDataOf: RenderUserData,
   like: Pick<JoinRequest, 'pool' | 'labels'> = {},
-): InSlotReplacementPlan {
+): SameAddressReplacementPlan {
   const about = zoneOverview(manifest);
   const { machine } = request;
   const others = about.machines.filter((name) => name !== machine);
   const role = parseMachineName(machine)?.role ?? 'director';
   const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
-  const join = completeJoinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
+  const join = buildFinalJoinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => REPLACED_KINDS.includes(kind));
   const remove = planMachineRemoval(about, parts, { ...request, last: true }, going);
   const count = (of: MachineRole) =>

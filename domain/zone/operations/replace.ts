@@ -3,16 +3,25 @@ import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { maxDirectors } from '../layout/addresses.ts';
-import { placeMachine } from '../layout/layout.ts';
-import { machineSelector, parseMachineName } from '../layout/machine-names.ts';
+import { planMachineInSlot } from '../layout/layout.ts';
+import { selectorForMachineResources, parseMachineName } from '../layout/machine-names.ts';
 import { nodeAcceptsPods } from '../spec/node-labels.ts';
-import { selectEntries, zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { nodeAdmissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
+import {
+  selectManifestEntries,
+  zoneOverview,
+  type ManifestEntry,
+  type ZoneManifest,
+} from '../state/manifest.ts';
+import { nodeAdmissionStepId, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
-import { freeWorkerNames, chooseReplacementName } from './join-slot.ts';
+import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
-import { hasResourcesToTakeOver, planReplaceInSlot, type InSlotReplacementPlan } from './replace-in-slot.ts';
+import {
+  hasResourcesToTakeOver,
+  planSameAddressReplacement,
+  type SameAddressReplacementPlan,
+} from './replace-in-slot.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /**
@@ -28,7 +37,7 @@ export interface ReplacePlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
   /** Set if the new machine takes over the old one's name and IP address. */
-  readonly inSlot?: InSlotReplacementPlan['inSlot'];
+  readonly inSlot?: SameAddressReplacementPlan['inSlot'];
   /**
    * Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over.
    */
@@ -55,7 +64,7 @@ export function planMachineReplacement(
       : 'it has no such machine';
     throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
   }
-  const parts = selectEntries(manifest, machineSelector(machine));
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   const like = {
     pool: pool ?? poolOf(manifest, machine, parts),
     labels: nodeLabelsInManifest(machine, parts),
@@ -63,7 +72,7 @@ export function planMachineReplacement(
   if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
   if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine)
-    return planReplaceInSlot(manifest, parts, { machine, ...request }, userDataOf, like);
+    return planSameAddressReplacement(manifest, parts, { machine, ...request }, userDataOf, like);
   const about = zoneOverview(manifest);
   const isFull =
     role === 'director' &&
@@ -74,7 +83,7 @@ export function planMachineReplacement(
   const { spec } = about;
   const next =
     role === 'worker'
-      ? chooseReplacementName(spec, machine, freeWorkerNames(spec, about.machines))
+      ? chooseReplacementName(spec, machine, unusedWorkerNodeNames(spec, about.machines))
       : undefined;
   const join = planJoin(then, { role, machine: joining ?? next, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
@@ -88,12 +97,12 @@ const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
 
 /** The labels of a machine's node, according to the manifest. */
 export const nodeLabelsInManifest = (machine: string, parts: readonly ManifestEntry[]) =>
-  (planAt(parts, nodeAdmissionStep(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
+  (planAt(parts, nodeAdmissionStepId(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
 
 /** Whether a worker node's data volume matches the pool's, or neither has one. */
 export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
   const has = planAt(made, dataVolumeStep(machine)) as PlanOf<'data-volume'> | undefined;
-  return isEqualJson(has?.volume ?? null, placeMachine(spec, 'worker', 0, pool).dataVolume ?? null);
+  return isEqualJson(has?.volume ?? null, planMachineInSlot(spec, 'worker', 0, pool).dataVolume ?? null);
 }
 
 /** Throws `Conflict` if the replacement machine could not take over the old machine's data volume. */

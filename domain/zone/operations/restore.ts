@@ -5,8 +5,8 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../../plan.ts';
 import { iamRoleStep } from '../steps/access-steps.ts';
 import { maxDirectors } from '../layout/addresses.ts';
-import { zoneLayoutWithMachines, placeMachine, type MachinePlan } from '../layout/layout.ts';
-import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
+import { zoneLayoutWithMachines, planMachineInSlot, type MachinePlan } from '../layout/layout.ts';
+import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep, machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
 import {
   zoneOverview,
@@ -54,7 +54,7 @@ const REVISION_MARGIN = 1_000_000_000;
  * @param seen revisions that the zone's etcd is known to have had
  * @param nowMs the time of the restore, in milliseconds since the epoch
  */
-export function revisionBump(
+export function etcdRevisionBumpForRestore(
   { lastRevision }: Pick<SnapshotRecord, 'lastRevision'>,
   seen: readonly string[],
   nowMs = 0,
@@ -64,9 +64,9 @@ export function revisionBump(
 }
 
 export const stopInstanceStepId = (machine: string): StepName<'instance-halt'> =>
-  `${machineStepPrefix(machine)}halt`;
+  `${machineStepIdPrefix(machine)}halt`;
 export const snapshotCopyStepId = (machine: string): StepName<'snapshot-copy'> =>
-  `${machineStepPrefix(machine)}snapshot`;
+  `${machineStepIdPrefix(machine)}snapshot`;
 
 /**
  * Plans a restore. Pure, so the CLI and the workflow compute the same plan.
@@ -118,7 +118,7 @@ function freshDirector({ zone, spec, machines }: ZoneOverview): MachinePlan {
   const free = Array.from({ length: maxDirectors(spec) }, (_, slot) => slot).find(
     (slot) => !machines.includes(`director-${slot}`),
   );
-  if (free !== undefined) return placeMachine(spec, 'director', free);
+  if (free !== undefined) return planMachineInSlot(spec, 'director', free);
   throw new ZonewrightError(
     'Conflict',
     `Cannot restore zone "${zone}": no director slot is free for the new director that the restore launches`,
@@ -144,13 +144,13 @@ function directorSteps(
     );
   const borders = machines.flatMap((name) => {
     const named = parseMachineName(name);
-    return named?.role === 'border' ? [placeMachine(spec, 'border', named.slot)] : [];
+    return named?.role === 'border' ? [planMachineInSlot(spec, 'border', named.slot)] : [];
   });
   const layout = zoneLayoutWithMachines(spec, { ...facts, imageId }, [...borders, machine]);
   const restore = { sha256 };
   const own = machineSteps(layout, (config) =>
     userDataOf({ ...config, cluster: { ...config.cluster, etcd: { ...config.cluster.etcd, restore } } }),
-  ).filter(({ step }) => step.startsWith(machineStepPrefix(machine.name)));
+  ).filter(({ step }) => step.startsWith(machineStepIdPrefix(machine.name)));
   const common = { name: `${layout.domain}-${machine.name}`, role: 'director' };
   return [
     ...withZoneTags(layout, own),
@@ -174,7 +174,7 @@ function directorSteps(
         sha256,
         bytes,
         // A minimum. The workflow increases the bump if it knows of higher etcd revisions when the step runs.
-        bumpRevision: revisionBump({ lastRevision }, []),
+        bumpRevision: etcdRevisionBumpForRestore({ lastRevision }, []),
         roleId: output(iamRoleStep('director')),
         instanceId: output(instanceStep(machine.name)),
         ...(facts.storePrefix === '' ? {} : { storePrefix: facts.storePrefix }),

@@ -1,9 +1,9 @@
 /** Plans updates of directors and borders. They change one at a time, so that the others keep serving. */
 import { maxDirectors } from '../layout/addresses.ts';
 import { planJoin, type JoinPlan } from './join.ts';
-import { parseMachineName, machineSelector } from '../layout/machine-names.ts';
+import { parseMachineName, selectorForMachineResources } from '../layout/machine-names.ts';
 import {
-  discoveryMemberStep,
+  discoveryMemberStepId,
   instanceStep,
   certificatesStep,
   type RenderUserData,
@@ -11,24 +11,28 @@ import {
 import {
   zoneOverview,
   machineNames,
-  selectEntries,
+  selectManifestEntries,
   resourceRefsByStep,
   type ZoneManifest,
 } from '../state/manifest.ts';
 import { instanceIdOfMachine, machineMatchesSpec } from '../layout/pools.ts';
 import { planMachineRemoval, type RemovePlan } from './remove.ts';
-import { hasResourcesToTakeOver, planReplaceInSlot, type InSlotReplacementPlan } from './replace-in-slot.ts';
+import {
+  hasResourcesToTakeOver,
+  planSameAddressReplacement,
+  type SameAddressReplacementPlan,
+} from './replace-in-slot.ts';
 
 /** One step of an update: a join, a removal, or both for a replacement. */
 export interface PlannedMachineChange {
   readonly join?: JoinPlan;
   readonly remove?: RemovePlan;
   /** Set if the joining machine takes over the name and IP address of the removed one. */
-  readonly inSlot?: InSlotReplacementPlan['inSlot'];
+  readonly inSlot?: SameAddressReplacementPlan['inSlot'];
 }
 
 /** The replacement of a machine by one with the same name and IP address. */
-export type InSlotReplacement = Omit<InSlotReplacementPlan, 'hash'>;
+export type SameAddressReplacement = Omit<SameAddressReplacementPlan, 'hash'>;
 
 type Role = 'director' | 'border';
 
@@ -54,7 +58,7 @@ export function planDirectorOrBorderChanges(next: ZoneManifest, role: Role, user
 }
 
 /** Plans replacements for half-created borders, then for outdated ones. The number of borders does not change. */
-export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): InSlotReplacement[] {
+export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): SameAddressReplacement[] {
   const planner = new MovePlanner(next, 'border', userDataOf);
   const broken = planner.machines.filter((machine) => !isComplete(next, machine));
   const outdated = planner.machines.filter(
@@ -66,7 +70,7 @@ export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserDat
 /** Whether a machine was fully set up. False if its last join or replacement was interrupted. */
 function isComplete({ made }: ZoneManifest, machine: string): boolean {
   const refs = resourceRefsByStep(made);
-  const member = made.find(({ step }) => step === discoveryMemberStep(machine))?.plan as
+  const member = made.find(({ step }) => step === discoveryMemberStepId(machine))?.plan as
     { instanceId: string } | undefined;
   const isKnown =
     parseMachineName(machine)?.role !== 'border' ||
@@ -98,7 +102,7 @@ class MovePlanner {
   }
 
   remove(machine: string): void {
-    const parts = selectEntries(this.manifest, machineSelector(machine));
+    const parts = selectManifestEntries(this.manifest, selectorForMachineResources(machine));
     const remove = planMachineRemoval(zoneOverview(this.manifest), parts, {
       ...this.#request(machine),
       last: false,
@@ -108,7 +112,7 @@ class MovePlanner {
   }
 
   replace(machine: string): void {
-    const parts = selectEntries(this.manifest, machineSelector(machine));
+    const parts = selectManifestEntries(this.manifest, selectorForMachineResources(machine));
     if (hasResourcesToTakeOver(parts)) return void this.replaceInSlot(machine);
     const hasRoom =
       this.machines.length < maxDirectors(this.manifest.spec) && isComplete(this.manifest, machine);
@@ -117,9 +121,9 @@ class MovePlanner {
     if (!hasRoom) this.join();
   }
 
-  replaceInSlot(machine: string): InSlotReplacement {
-    const parts = selectEntries(this.manifest, machineSelector(machine));
-    const { hash: _, ...move } = planReplaceInSlot(
+  replaceInSlot(machine: string): SameAddressReplacement {
+    const parts = selectManifestEntries(this.manifest, selectorForMachineResources(machine));
+    const { hash: _, ...move } = planSameAddressReplacement(
       this.manifest,
       parts,
       this.#request(machine),

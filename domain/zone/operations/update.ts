@@ -6,21 +6,21 @@ import { ownProperty } from '../../input/parse.ts';
 import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { initialZoneLayout } from '../layout/layout.ts';
-import { machineSelector, machineStepPrefix } from '../layout/machine-names.ts';
+import { selectorForMachineResources, machineStepIdPrefix } from '../layout/machine-names.ts';
 import {
-  compareWorkersWithPools,
+  compareWorkerNodesWithPools,
   hasPoolLabels,
   instanceIdOfMachine,
   workerNodeNames,
 } from '../layout/pools.ts';
-import { selfReplaceText } from '../spec/machine-fields.ts';
-import { groupLabels } from '../spec/node-labels.ts';
+import { formatAutoReplaceSettings } from '../spec/machine-fields.ts';
+import { labelsForSchedulingGroups } from '../spec/node-labels.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { diffTags, type TagChanges, type Tags } from '../spec/tags.ts';
 import {
   assertZoneActive,
-  selectEntries,
-  withEntry,
+  selectManifestEntries,
+  withManifestEntry,
   zoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
@@ -28,11 +28,11 @@ import { balancerPortUpdates } from '../steps/border-steps.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
-import { freeWorkerNames, chooseReplacementName } from './join-slot.ts';
+import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
 import { planMachineRemoval, type RemovePlan } from './remove.ts';
-import { hasResourcesToTakeOver, planReplaceInSlot } from './replace-in-slot.ts';
+import { hasResourcesToTakeOver, planSameAddressReplacement } from './replace-in-slot.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from './replace.ts';
 import { planDirectorOrBorderChanges, type PlannedMachineChange } from './update-core.ts';
 
@@ -41,10 +41,13 @@ import { planDirectorOrBorderChanges, type PlannedMachineChange } from './update
  *
  * @param next the manifest with the new spec
  */
-export function planWorkerChanges(next: ZoneManifest, userDataOf: RenderUserData): PlannedMachineChange[] {
-  const { leaving, lacking } = compareWorkersWithPools(next);
+export function planWorkerNodeChanges(
+  next: ZoneManifest,
+  userDataOf: RenderUserData,
+): PlannedMachineChange[] {
+  const { leaving, lacking } = compareWorkerNodesWithPools(next);
   const withData = leaving.filter((machine) =>
-    hasResourcesToTakeOver(selectEntries(next, machineSelector(machine))),
+    hasResourcesToTakeOver(selectManifestEntries(next, selectorForMachineResources(machine))),
   );
   const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
   const others = leaving.filter((machine) => !withData.includes(machine));
@@ -76,9 +79,9 @@ function inSlot(
     pool,
     labels: hasPoolLabels(next, machine, pool) ? nodeLabelsInManifest(machine, made) : undefined,
   };
-  const { hash: _, ...move } = planReplaceInSlot(
+  const { hash: _, ...move } = planSameAddressReplacement(
     next,
-    selectEntries(next, machineSelector(machine)),
+    selectManifestEntries(next, selectorForMachineResources(machine)),
     request,
     userDataOf,
     like,
@@ -98,7 +101,7 @@ function surge(
     ...pairUp(next, leaving.slice(0, both), lacking.slice(0, both)),
     ...leaving.slice(both).map((old) => ({ old })),
   ];
-  let free = freeWorkerNames(next.spec, workerNodeNames(next));
+  let free = unusedWorkerNodeNames(next.spec, workerNodeNames(next));
   const joined: string[] = [];
   return pairs.map(({ old, pool }): PlannedMachineChange => {
     const wanted = old === undefined ? free[0] : chooseReplacementName(next.spec, old, free);
@@ -137,12 +140,12 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
 /** Returns the manifest without the entries of one machine, so that its name can be reused. */
 const withoutMachine = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
   ...manifest,
-  made: manifest.made.filter(({ step }) => !step.startsWith(machineStepPrefix(machine))),
+  made: manifest.made.filter(({ step }) => !step.startsWith(machineStepIdPrefix(machine))),
 });
 
 function removal(manifest: ZoneManifest, machine: string, joining: readonly string[]): RemovePlan {
   const about = zoneOverview(manifest);
-  const parts = selectEntries(manifest, machineSelector(machine));
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   const request = { machine, instanceId: instanceIdOfMachine(manifest, machine), force: false, last: false };
   return planMachineRemoval({ ...about, machines: [...about.machines, ...joining] }, parts, request);
 }
@@ -157,7 +160,7 @@ function planRelabelling(
   manifest: ZoneManifest,
   spec: ZoneSpec,
 ): { readonly labels: LabelPlan[]; readonly then: ZoneManifest } {
-  const { pools } = compareWorkersWithPools(manifest);
+  const { pools } = compareWorkerNodesWithPools(manifest);
   const labels = workerNodeNames(manifest).flatMap((machine) => {
     const has = nodeLabelsInManifest(
       machine,
@@ -182,13 +185,13 @@ function planRelabelling(
   });
   return {
     labels,
-    then: labels.reduce((all, { admission }) => withEntry(all, admission, all.updatedAt), manifest),
+    then: labels.reduce((all, { admission }) => withManifestEntry(all, admission, all.updatedAt), manifest),
   };
 }
 
 const poolLabels = ({ workers }: ZoneSpec, at: number): Tags => ({
   ...workers[at]?.labels,
-  ...groupLabels(workers[at]?.groups ?? []),
+  ...labelsForSchedulingGroups(workers[at]?.groups ?? []),
 });
 
 /**
@@ -226,7 +229,7 @@ export interface UpdatePlan {
 }
 
 /** A summary of the plan that fits into a workflow history for a zone of any size. */
-export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash' | 'watch' | 'tags'> {
+export interface ZoneUpdatePlanSummary extends Pick<UpdatePlan, 'domain' | 'hash' | 'watch' | 'tags'> {
   /** Number of nodes whose labels change. Absent in plans of earlier releases. */
   readonly labels?: number;
   /** Number of security groups whose rules change. Absent in plans of earlier releases. */
@@ -297,10 +300,10 @@ export function planUpdate(
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
   const directors = planDirectorOrBorderChanges({ ...then, spec, imageId }, 'director', userDataOf);
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
-  const moves = [...directors.moves, ...borders.moves, ...planWorkerChanges(borders.then, userDataOf)];
+  const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
-  const watch = isWatchUnchanged ? undefined : selfReplaceText(spec.selfReplace);
+  const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec, imageId }));
   return { zone, domain, rules, labels, tags, moves, watch, hash };
 }
@@ -324,7 +327,7 @@ export const summarizeUpdatePlan = ({
   tags,
   moves,
   watch,
-}: UpdatePlan): UpdateOutline => ({
+}: UpdatePlan): ZoneUpdatePlanSummary => ({
   domain,
   hash,
   watch,

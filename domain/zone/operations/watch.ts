@@ -41,7 +41,7 @@ export const pickAutoReplaceApproval = ({
  *
  * @param at the current time, ISO 8601
  */
-export const trackDownMachines = (
+export const mergeDownMachineObservations = (
   before: readonly DownMachine[],
   { off: now }: Pick<MachineStates, 'off'>,
   at: string,
@@ -72,7 +72,7 @@ interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
 /**
  * Decides which machine to replace now, if any.
  *
- * Do not change the `because` texts: the ZoneWatch workflow compares them with its memo during replay. `displayText`
+ * Do not change the `because` texts: the ZoneWatch workflow compares them with its memo during replay. `rewordForDisplay`
  * rewords them for users.
  *
  * @param done the times of earlier replacements, ISO 8601
@@ -119,7 +119,7 @@ export function decideReplacement(
  * The input of a ZoneWatch workflow. It is saved as `watches/<zone>.json` in the zone store, in case Temporal loses its
  * data.
  */
-export const storedWatchSchema = z.object({
+export const storedZoneWatchInputSchema = z.object({
   ...autoReplaceRulesSchema.shape,
   zone: z.string().min(1),
   environment: z.string().min(1),
@@ -129,15 +129,16 @@ export const storedWatchSchema = z.object({
   /** When the zone was created. This timestamp distinguishes the zone from an earlier one with the same name. */
   createdAt: z.iso.datetime(),
 });
-export type StoredWatch = z.output<typeof storedWatchSchema>;
+export type StoredZoneWatchInput = z.output<typeof storedZoneWatchInputSchema>;
 
 /** Serializes the input of a ZoneWatch workflow for the zone store. */
-export const serializeZoneWatch = (watch: StoredWatch): string => JSON.stringify({ format: 1, ...watch });
+export const serializeZoneWatch = (watch: StoredZoneWatchInput): string =>
+  JSON.stringify({ format: 1, ...watch });
 
 export const zoneWatchStoreKey = (zone: string): string => `watches/${zone}.json`;
 
 /** Returns the Temporal options for starting a ZoneWatch workflow. Starting one terminates the zone's previous one. */
-export const zoneWatchStartOptions = (watch: StoredWatch) => ({
+export const zoneWatchStartOptions = (watch: StoredZoneWatchInput) => ({
   taskQueue: TASK_QUEUES.workflows,
   workflowId: zoneWatchWorkflowId(watch.zone),
   workflowIdConflictPolicy: 'TERMINATE_EXISTING' as const,
@@ -149,7 +150,7 @@ export const zoneWatchWorkflowId = (zone: string): string => `watch-${zone}`;
 export const ZONE_WATCH_WORKFLOW_TYPE = 'ZoneWatch';
 
 /** The status that the ZoneWatch workflow publishes in its memo. */
-export interface WatchStatus extends AutoReplaceApproval {
+export interface ZoneWatchStatus extends AutoReplaceApproval {
   readonly off: readonly DownMachine[];
   readonly because?: string;
   /** The zone's first health problem, in the order in which `zone health` lists them. */

@@ -4,57 +4,62 @@
  */
 import { chunksOf } from '../../pagination.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
-import { withNodeStep } from '../steps/node-step.ts';
+import { withKubernetesNodeStep } from '../steps/node-step.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
-import { machineStepPrefix } from '../layout/machine-names.ts';
+import { machineStepIdPrefix } from '../layout/machine-names.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
 /** Maximum number of worker nodes that join before the zone becomes active. */
-export const MAX_INITIAL_WORKERS = 30;
+export const MAX_INITIAL_WORKER_NODES = 30;
 /** Number of worker nodes that join in one batch. Each node adds up to 100 events to the workflow history. */
-export const WORKER_BATCH_SIZE = 10;
+export const WORKER_NODE_BATCH_SIZE = 10;
 
 /** A batch of worker nodes that join together. */
-export interface WorkerBatch {
+export interface WorkerNodeBatch {
   readonly machines: readonly MachinePlan[];
   readonly steps: readonly PlannedStep[];
 }
 
-export const needsWorkerBatches = ({ workers }: ZoneSpec): boolean =>
-  workers.reduce((all, { count }) => all + count, 0) > MAX_INITIAL_WORKERS;
+export const needsWorkerNodeBatches = ({ workers }: ZoneSpec): boolean =>
+  workers.reduce((all, { count }) => all + count, 0) > MAX_INITIAL_WORKER_NODES;
 
 /** Whether one of a new zone's machines joins only after the zone is active. */
-export const joinsAfterActivation = ({ role, slot }: MachinePlan): boolean =>
-  role === 'worker' && slot >= MAX_INITIAL_WORKERS;
+export const joinsAfterZoneIsActive = ({ role, slot }: MachinePlan): boolean =>
+  role === 'worker' && slot >= MAX_INITIAL_WORKER_NODES;
 
 const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] =>
-  steps.filter(({ step }) => step.startsWith(machineStepPrefix(name)));
+  steps.filter(({ step }) => step.startsWith(machineStepIdPrefix(name)));
 
 /**
  * Returns the steps of a new zone's machines. A worker node that joins after the zone is active also gets a Node step.
  */
-export const withLateJoinSteps = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
+export const addNodeStepsForLateJoiners = (
+  layout: ZoneLayout,
+  steps: readonly PlannedStep[],
+): PlannedStep[] =>
   layout.machines.flatMap((machine) =>
-    joinsAfterActivation(machine)
-      ? withNodeStep(layout, machine, stepsOf(machine, steps))
+    joinsAfterZoneIsActive(machine)
+      ? withKubernetesNodeStep(layout, machine, stepsOf(machine, steps))
       : stepsOf(machine, steps),
   );
 
 /** The batches of worker nodes that still have to join after the zone becomes active. */
-export interface RemainingWorkerBatches {
+export interface RemainingWorkerNodeBatches {
   readonly waves: number;
   /** Ids of the already completed steps that the remaining batches depend on. */
   readonly needs: readonly string[];
 }
 
 /** Splits a zone plan into the part that makes the zone active and the batches of worker nodes that join afterwards. */
-export function splitIntoWorkerBatches<P extends WorkerBatch>(
+export function splitIntoWorkerNodeBatches<P extends WorkerNodeBatch>(
   plan: P,
-): { outline: P & { later: RemainingWorkerBatches }; waves: WorkerBatch[] } {
-  const waves = chunksOf(plan.machines.filter(joinsAfterActivation), WORKER_BATCH_SIZE).map((machines) => ({
-    machines,
-    steps: machines.flatMap((machine) => stepsOf(machine, plan.steps)),
-  }));
+): { outline: P & { later: RemainingWorkerNodeBatches }; waves: WorkerNodeBatch[] } {
+  const waves = chunksOf(plan.machines.filter(joinsAfterZoneIsActive), WORKER_NODE_BATCH_SIZE).map(
+    (machines) => ({
+      machines,
+      steps: machines.flatMap((machine) => stepsOf(machine, plan.steps)),
+    }),
+  );
   const theirs = new Set(waves.flatMap(({ steps }) => steps));
   const used = new Set([...theirs].flatMap(dependenciesOf));
   const steps = plan.steps.filter((step) => !theirs.has(step));
@@ -62,6 +67,6 @@ export function splitIntoWorkerBatches<P extends WorkerBatch>(
     waves: waves.length,
     needs: steps.map(({ step }) => step).filter((step) => used.has(step)),
   };
-  const machines = plan.machines.filter((machine) => !joinsAfterActivation(machine));
+  const machines = plan.machines.filter((machine) => !joinsAfterZoneIsActive(machine));
   return { outline: { ...plan, machines, steps, later }, waves };
 }

@@ -1,4 +1,4 @@
-import { trafficBlockingDestroyReason, type EnvironmentRecord } from '../../environment.ts';
+import { whyTrafficBlocksZoneDestroy, type EnvironmentRecord } from '../../environment.ts';
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Kind } from '../../resources/index.ts';
@@ -43,7 +43,7 @@ export function assertZoneWipeable(
   record: EnvironmentRecord | undefined,
 ): void {
   const refuse = (why: string) => new ZonewrightError('Conflict', `Cannot wipe zone "${zone}": ${why}`);
-  const promoted = trafficBlockingDestroyReason(zone, record);
+  const promoted = whyTrafficBlocksZoneDestroy(zone, record);
   if (promoted !== undefined) throw refuse(promoted);
   if (manifest !== undefined && manifest.state !== 'destroyed')
     throw refuse(

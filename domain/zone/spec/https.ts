@@ -41,4 +41,5 @@ export const httpsSchema = z
   });
 
 /** The zone store folder where borders keep public certificates, their keys, and the ACME account key. */
-export const httpsFolder = (zone: string, storePrefix = ''): string => `${storePrefix}zones/${zone}/https/`;
+export const httpsCertificatesFolder = (zone: string, storePrefix = ''): string =>
+  `${storePrefix}zones/${zone}/https/`;

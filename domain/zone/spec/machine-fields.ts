@@ -1,7 +1,7 @@
 /** The sections of the zone file that describe machines. */
 import { z } from 'zod';
 import { dataVolume, etcdVolume, rootVolume } from '../../volume.ts';
-import { slotCount } from '../layout/addresses.ts';
+import { maxMachinesOfRole } from '../layout/addresses.ts';
 import {
   cidrSchema,
   directorCountSchema,
@@ -29,7 +29,7 @@ const MAX_WORKERS = 990;
 export const borderSectionSchema = z
   .strictObject({
     ...hardware,
-    count: wholeNumber(1, slotCount('border')).default(1).meta({
+    count: wholeNumber(1, maxMachinesOfRole('border')).default(1).meta({
       description:
         'Number of borders. They are spread over the availability zones, and each has an Elastic IP. Default: 1.',
     }),
@@ -115,7 +115,7 @@ export const workerPoolsSchema = z
   })
   .meta({ description: 'Pools of worker nodes. At least one pool must run pods.' });
 
-export const selfReplaceSchema = z
+export const autoReplaceSettingsSchema = z
   .strictObject({
     afterSeconds: wholeNumber(1, 86_400).default(300).meta({
       description: 'How long a machine must be down before it is replaced, in seconds. Default: 300.',
@@ -130,7 +130,7 @@ export const selfReplaceSchema = z
       'Replaces stopped or unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off.',
   });
 
-export const selfReplaceText = (rules: z.output<typeof selfReplaceSchema>): string =>
+export const formatAutoReplaceSettings = (rules: z.output<typeof autoReplaceSettingsSchema>): string =>
   rules === undefined
     ? 'machines are not replaced automatically'
     : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day`;

@@ -13,13 +13,13 @@ const namesBelow = (prefix: string, labels: Labels): string[] =>
   Object.keys(labels).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length)] : []));
 
 /** Returns the node labels that mark membership in the given scheduling groups. */
-export const groupLabels = (groups: readonly string[]): Labels =>
+export const labelsForSchedulingGroups = (groups: readonly string[]): Labels =>
   Object.fromEntries(groups.map((group) => [`${GROUP_LABEL_PREFIX}${group}`, 'true']));
 export const schedulingGroupsInLabels = (labels: Labels): string[] => namesBelow(GROUP_LABEL_PREFIX, labels);
 
 /** Returns the label key that marks the nodes chosen for a service. The label's value is their scheduling group. */
-export const placementLabel = (service: string): string => `${SERVICE}${service}`;
-export const placedServicesInLabels = (labels: Labels): string[] => namesBelow(SERVICE, labels);
+export const servicePlacementLabelKey = (service: string): string => `${SERVICE}${service}`;
+export const servicesFromPlacementLabels = (labels: Labels): string[] => namesBelow(SERVICE, labels);
 
 /**
  * Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there.

@@ -7,8 +7,8 @@ import { aclSchema } from './acl.ts';
 import {
   AVAILABILITY_ZONE_COUNT,
   MAX_ENVIRONMENTS,
-  podCidrNodeCapacity,
-  slotCount,
+  maxNodesInPodCidr,
+  maxMachinesOfRole,
   zoneCidr,
 } from '../layout/addresses.ts';
 import {
@@ -31,7 +31,7 @@ import {
   apiAccessSchema,
   borderSectionSchema,
   directorSectionSchema,
-  selfReplaceSchema,
+  autoReplaceSettingsSchema,
   workerPoolsSchema,
 } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
@@ -205,7 +205,7 @@ const fields = z.strictObject({
   api: apiAccessSchema,
   workers: workerPoolsSchema,
   hosts: externalHostsSectionSchema,
-  selfReplace: selfReplaceSchema,
+  selfReplace: autoReplaceSettingsSchema,
   dns,
   https: httpsSchema,
   signIn: signInSchema,
@@ -351,8 +351,8 @@ function alertsProblems({ monitoring, alerts = [] }: Fields): CrossFieldError[] 
 
 function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): CrossFieldError[] {
   const total = workers.reduce((sum, { count }) => sum + count, 0);
-  const most = slotCount('worker', network.cidr);
-  const room = podCidrNodeCapacity(podCidr);
+  const most = maxMachinesOfRole('worker', network.cidr);
+  const room = maxNodesInPodCidr(podCidr);
   if (total > most)
     return [
       {

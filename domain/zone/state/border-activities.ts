@@ -9,7 +9,7 @@ const names = (text: string): string[] => text.trim().split(/\s+/);
 /**
  * Returns the four activity names (create, delete, describe, ready) of each resource kind in a space-separated list.
  */
-export const handlerActivityNames = (kinds: string): string[] =>
+export const activityNamesForResourceKinds = (kinds: string): string[] =>
   names(kinds).flatMap((kind) => ['create', 'delete', 'describe', 'ready'].map((verb) => `${kind}.${verb}`));
 
 interface Change {
@@ -26,7 +26,7 @@ const CHANGES: readonly Change[] = [
   {
     release: '0.1.0',
     added: [
-      ...handlerActivityNames(`discovery-member disruption-budget etcd-member etcd-voter node node-admission node-cordon
+      ...activityNamesForResourceKinds(`discovery-member disruption-budget etcd-member etcd-voter node node-admission node-cordon
         node-out-of-service node-withdrawal service-definition service-generation service-shrink service-withdrawal`),
       ...names(`apiserver.ready components.ready discovery.loaded discovery.look etcd.admits etcd.health etcd.mark
         etcd.members etcd.prove etcd.releases etcd.remove etcd.restored etcd.snapshot node.drain node.empty node.look
@@ -38,7 +38,7 @@ const CHANGES: readonly Change[] = [
   {
     release: '0.2.0',
     added: [
-      ...handlerActivityNames('node-labels service-growth service-placement'),
+      ...activityNamesForResourceKinds('node-labels service-growth service-placement'),
       ...names(`cluster.made cluster.released cluster.watch etcd.answers etcd.spares node.labels nodes.look nodes.ready
         objects.apply objects.ready restored.add restored.forget service.gate service.instances service.reached
         services.look services.projected services.routed`),

@@ -4,10 +4,10 @@
  */
 import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';
-import { handlerActivityNames, isOlderRelease } from './border-activities.ts';
+import { activityNamesForResourceKinds, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneManifest } from './manifest.ts';
-import { oldestPossibleBorderReleases, type MachineRelease } from './releases.ts';
+import { oldestPossibleBorderVersions, type MachineZonewrightVersion } from './releases.ts';
 
 export interface BorderRequirements {
   /** The activities that the border must serve, not counting those that every release has. */
@@ -28,7 +28,7 @@ const CHECKS_FENCE_SINCE = '0.2.0';
 
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 const ROLLING = [
-  ...handlerActivityNames('service-placement service-growth'),
+  ...activityNamesForResourceKinds('service-placement service-growth'),
   'service.gate',
   'service.reached',
 ];
@@ -54,7 +54,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   DestroyZone: { optional: ['cluster.made', 'cluster.released'] },
   UpdateZone: {
     fenced: true,
-    activities: [...REMOVING, ...handlerActivityNames('node-labels'), 'node.labels'],
+    activities: [...REMOVING, ...activityNamesForResourceKinds('node-labels'), 'node.labels'],
   },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },
@@ -63,7 +63,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   NodeJoin: { fenced: true },
   NodeRemove: { fenced: true, activities: REMOVING },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
-  LabelNode: { fenced: true, activities: [...handlerActivityNames('node-labels'), 'node.labels'] },
+  LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING },
   ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'] },
   EtcdRestore: {
@@ -84,11 +84,11 @@ export function borderRequirementsOf({ type, machine = '' }: OperationOnMachine)
 }
 
 /** Returns the CLI command that upgrades a zone's borders to this release. */
-export const migrateCommand = (zone: string): string => `zonewright migrate ${zone}`;
+export const zoneMigrationCommandLine = (zone: string): string => `zonewright migrate ${zone}`;
 
 /** Returns why a border is too old for an operation's requirements, or `undefined` if it meets them. */
 function shortcoming(
-  border: MachineRelease,
+  border: MachineZonewrightVersion,
   { activities = [], fenced }: BorderRequirements,
 ): string | undefined {
   const missing = activities.filter((name) => border.activities?.includes(name) !== true);
@@ -102,7 +102,7 @@ function shortcoming(
 }
 
 /** The operations on an existing zone that this border is too old for. */
-export function operationsUnsupportedByBorder(border: MachineRelease): string[] {
+export function operationsUnsupportedByBorder(border: MachineZonewrightVersion): string[] {
   return Object.entries(BORDER_REQUIREMENTS).flatMap(([type, needs]) =>
     type === 'CreateZone' || shortcoming(border, needs) === undefined ? [] : [type],
   );
@@ -118,11 +118,11 @@ export function operationsUnsupportedByBorder(border: MachineRelease): string[] 
 export async function assertBordersCanRunOperation(
   manifest: Pick<ZoneManifest, 'zone' | 'made'>,
   operation: OperationOnMachine,
-  readBorders: () => Promise<readonly MachineRelease[]>,
+  readBorders: () => Promise<readonly MachineZonewrightVersion[]>,
 ): Promise<void> {
   const { zone } = manifest;
   const needs = borderRequirementsOf(operation);
-  if (oldestPossibleBorderReleases(manifest).every((border) => shortcoming(border, needs) === undefined))
+  if (oldestPossibleBorderVersions(manifest).every((border) => shortcoming(border, needs) === undefined))
     return;
   for (const border of await readBorders()) {
     const problem = shortcoming(border, needs);
@@ -130,7 +130,7 @@ export async function assertBordersCanRunOperation(
     const { machine, release } = border;
     throw new ZonewrightError(
       'Conflict',
-      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${migrateCommand(zone)}" first`,
+      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${zoneMigrationCommandLine(zone)}" first`,
       { details: { zone, machine, release } },
     );
   }

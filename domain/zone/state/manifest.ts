@@ -97,7 +97,7 @@ export const newManifest = (plan: ZonePlan, spec: ZoneSpec, at: string, facts?: 
 });
 
 /** Adds an entry, or replaces the entry of the same step in place. */
-export function withEntry(manifest: ZoneManifest, entry: ManifestEntry, at: string): ZoneManifest {
+export function withManifestEntry(manifest: ZoneManifest, entry: ManifestEntry, at: string): ZoneManifest {
   const exists = manifest.made.some(({ step }) => step === entry.step);
   const made = exists
     ? manifest.made.map((each) => (each.step === entry.step ? entry : each))
@@ -112,7 +112,11 @@ export const withStepDependencies = (manifest: ZoneManifest, needs: ZoneManifest
 });
 
 /** Removes the entries of deleted resources. Unknown steps are ignored. */
-export function withoutEntries(manifest: ZoneManifest, steps: readonly string[], at: string): ZoneManifest {
+export function withoutManifestEntries(
+  manifest: ZoneManifest,
+  steps: readonly string[],
+  at: string,
+): ZoneManifest {
   const gone = new Set(steps);
   const needs = Object.fromEntries(Object.entries(manifest.needs).filter(([step]) => !gone.has(step)));
   return { ...manifest, made: manifest.made.filter(({ step }) => !gone.has(step)), needs, updatedAt: at };
@@ -160,14 +164,14 @@ export function zoneOverview(manifest: ZoneManifest): ZoneOverview {
 }
 
 /** Selects manifest entries by exact step id or by prefix. */
-export interface EntrySelector {
+export interface ManifestEntrySelector {
   readonly steps?: readonly string[];
   readonly prefixes?: readonly string[];
 }
 
-export const selectEntries = (
+export const selectManifestEntries = (
   { made }: Pick<ZoneManifest, 'made'>,
-  { steps = [], prefixes = [] }: EntrySelector,
+  { steps = [], prefixes = [] }: ManifestEntrySelector,
 ): ManifestEntry[] =>
   made.filter(({ step }) => steps.includes(step) || prefixes.some((prefix) => step.startsWith(prefix)));
 
@@ -195,7 +199,7 @@ const TRANSITIONS: Readonly<Record<ZoneState, readonly ZoneState[]>> = {
 };
 
 /** Returns the manifest with a new zone state. Throws `Conflict` if the state transition is not allowed. */
-export function withState(manifest: ZoneManifest, state: ZoneState, at: string): ZoneManifest {
+export function withZoneState(manifest: ZoneManifest, state: ZoneState, at: string): ZoneManifest {
   if (!TRANSITIONS[manifest.state].includes(state)) {
     throw new ZonewrightError(
       'Conflict',
@@ -205,7 +209,7 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
   }
   if (state !== 'destroyed') return { ...manifest, state, updatedAt: at };
   return {
-    ...withoutEntries(
+    ...withoutManifestEntries(
       manifest,
       manifest.made.filter(isDeletedImplicitly).map(({ step }) => step),
       at,

@@ -4,10 +4,10 @@ import { AGENTS } from '../../agents.ts';
 import { chunksOf, BOUNDED_CONCURRENCY } from '../../pagination.ts';
 import { InvalidInput } from '../../errors.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/plan.ts';
-import { machineKeys, machineSoftwareSchema, type MachineSoftware } from '../../machine-config.ts';
+import { zoneStoreKeysOfMachine, machineSoftwareSchema, type MachineSoftware } from '../../machine-config.ts';
 import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { readStored } from '../../store/formats.ts';
+import { parseStoredJsonText } from '../../store/formats.ts';
 import { activitiesServedByBorder } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
@@ -15,7 +15,7 @@ import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.
 
 export type Tags = Readonly<Record<string, string>>;
 
-export interface MachineRelease {
+export interface MachineZonewrightVersion {
   /** The machine's name, e.g. `border-0`. */
   readonly machine: string;
   readonly role: string;
@@ -34,7 +34,7 @@ export interface MachineRelease {
   readonly activities: readonly string[] | null;
 }
 
-export interface MachineReleaseLookups {
+export interface MachineVersionSources {
   /** Returns the tags of the given images, keyed by image id. Deregistered images are left out. */
   readonly imageTags: (ids: readonly string[]) => Promise<ReadonlyMap<string, Tags>>;
   /** The text of an object in the zone store, or `undefined` if there is none. */
@@ -81,15 +81,15 @@ export function imagesToLaunch(plan: unknown): string[] {
 }
 
 /** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
-export async function findMachineReleases(
+export async function findZonewrightVersionsOfMachines(
   manifest: Pick<ZoneManifest, 'made'>,
-  sources: MachineReleaseLookups,
+  sources: MachineVersionSources,
   role?: string,
-): Promise<MachineRelease[]> {
+): Promise<MachineZonewrightVersion[]> {
   const machines = listedMachines(manifest).filter((machine) => role === undefined || machine.role === role);
   const ids = [...new Set(machines.flatMap(({ imageId }) => imageId ?? []))];
   const images = ids.length === 0 ? new Map<string, Tags>() : await sources.imageTags(ids);
-  const releases: MachineRelease[] = [];
+  const releases: MachineZonewrightVersion[] = [];
   for (const batch of chunksOf(machines, BOUNDED_CONCURRENCY.concurrency)) {
     const found = batch.map((machine) =>
       releaseOf(machine, images.get(machine.imageId ?? '') ?? {}, sources),
@@ -100,17 +100,19 @@ export async function findMachineReleases(
 }
 
 /** Returns each border with the oldest release that it could be running, judging from the zone manifest alone. */
-export function oldestPossibleBorderReleases(manifest: Pick<ZoneManifest, 'made'>): MachineRelease[] {
+export function oldestPossibleBorderVersions(
+  manifest: Pick<ZoneManifest, 'made'>,
+): MachineZonewrightVersion[] {
   return listedMachines(manifest)
     .filter(({ role }) => role === 'border')
     .map(({ machine, role, imageId, instance }) => {
-      const release = releaseInManifest(instance);
+      const release = inferVersionFromManifestEntry(instance);
       const activities = activitiesServedByBorder(release);
       return { machine, role, imageId, release, source: 'manifest', agents: null, activities };
     });
 }
 
-interface ListedMachine extends Pick<MachineRelease, 'machine' | 'role' | 'imageId'> {
+interface ListedMachine extends Pick<MachineZonewrightVersion, 'machine' | 'role' | 'imageId'> {
   readonly instance: ManifestEntry;
   readonly certificates: ManifestEntry | undefined;
 }
@@ -133,15 +135,15 @@ function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
 async function releaseOf(
   listed: ListedMachine,
   tags: Tags,
-  sources: MachineReleaseLookups,
-): Promise<MachineRelease> {
+  sources: MachineVersionSources,
+): Promise<MachineZonewrightVersion> {
   const { machine, role, imageId } = listed;
   const tagged = zonewrightVersionOfImage(tags);
   // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large
   // zone.
   const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
   const report = wantsReport ? await readReport(listed, sources) : undefined;
-  const release = report?.release ?? tagged ?? releaseInManifest(listed.instance);
+  const release = report?.release ?? tagged ?? inferVersionFromManifestEntry(listed.instance);
   return {
     machine,
     role,
@@ -166,7 +168,7 @@ function runsOn(role: string, agent: string): boolean {
  * means that it predates 0.3.0. Only 0.1.0 recorded inline user data without a version or a root volume, and later
  * releases cannot boot an image of 0.1.0.
  */
-export function releaseInManifest({ owner, plan }: ManifestEntry): string {
+export function inferVersionFromManifestEntry({ owner, plan }: ManifestEntry): string {
   const { root, userData } = (plan ?? {}) as Partial<PlanOf<'instance'>>;
   const isFirstRelease = owner.version === undefined && root === undefined && typeof userData === 'string';
   return isFirstRelease ? '0.1.0' : '0.2.0';
@@ -177,14 +179,14 @@ const reportSchema = z.object({ software: machineSoftwareSchema });
 /** Reads a machine's report of its installed software from the zone store. A malformed report is treated as missing. */
 async function readReport(
   { certificates }: ListedMachine,
-  sources: MachineReleaseLookups,
+  sources: MachineVersionSources,
 ): Promise<MachineSoftware | undefined> {
   const plan = certificates?.plan as Partial<PlanOf<'machine-certificates'>> | undefined;
   if (plan?.bucket === undefined) return undefined;
-  const key = machineKeys(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;
+  const key = zoneStoreKeysOfMachine(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;
   const text = await sources.text({ bucket: plan.bucket, key });
   try {
-    return text === undefined ? undefined : readStored(reportSchema, text, key).software;
+    return text === undefined ? undefined : parseStoredJsonText(reportSchema, text, key).software;
   } catch {
     return undefined;
   }

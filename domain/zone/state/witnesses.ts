@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { availabilityZoneIndex } from '../operations/join-slot.ts';
 import {
-  MAX_DOWN_MACHINES,
-  capDownMachines,
+  MAX_LISTED_DOWN_MACHINES,
+  truncateDownMachineList,
   FAILURE_DETECTORS,
   type ClusterHealth,
   type Director,
@@ -49,7 +49,7 @@ export interface MachineStates {
   readonly impaired?: readonly string[];
 }
 
-export function directorsOf(manifest: ZoneManifest): Director[] {
+export function directorsInZoneManifest(manifest: ZoneManifest): Director[] {
   const refs = resourceRefsByStep(manifest.made);
   return machineNames(manifest).flatMap((machine) => {
     const ref = refs.get(instanceStep(machine));
@@ -84,7 +84,7 @@ export function findDownMachines(
       ? []
       : [{ machine, instanceId, state: UNRESPONSIVE_STATE, witnesses }];
   });
-  return capDownMachines([
+  return truncateDownMachineList([
     ...off,
     ...silent.filter(isConfirmedDown),
     ...silent.filter((one) => !isConfirmedDown(one)),
@@ -109,8 +109,8 @@ export function outageReason({
   off,
   names = {},
 }: Omit<MachineStates, 'active'>): string | undefined {
-  if (off.length > MAX_DOWN_MACHINES)
-    return `more than ${MAX_DOWN_MACHINES} of ${machines} machines are off at once, so something else is wrong`;
+  if (off.length > MAX_LISTED_DOWN_MACHINES)
+    return `more than ${MAX_LISTED_DOWN_MACHINES} of ${machines} machines are off at once, so something else is wrong`;
   if (off.length > 1 && off.length > OUTAGE_FRACTION * machines)
     return `${off.length} of ${machines} machines are off at once, so something else is wrong`;
   const places = Map.groupBy(Object.values(names), availabilityZoneIndex);

@@ -1,8 +1,8 @@
 import { parseEcrImageName, ECR_PULL_ACTIONS } from '../../aws/ecr.ts';
 import { backupsPrefix } from '../../etcd/backup.ts';
 import { EXTERNAL_HOST_ID_FORMAT, externalHostStoreKeys } from '../../hosts.ts';
-import { fenceKey } from '../../lock/fence.ts';
-import { machineKeys } from '../../machine-config.ts';
+import { zoneLockDocumentKey } from '../../lock/fence.ts';
+import { zoneStoreKeysOfMachine } from '../../machine-config.ts';
 import { partitionOf } from '../../aws/partitions.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
@@ -16,17 +16,17 @@ import {
 import type { PlanOf } from '../../resources/index.ts';
 import { storeKmsPolicyStatement } from '../../store/keys.ts';
 import { controllerPolicyStatements } from '../spec/cloud-roles.ts';
-import { httpsFolder } from '../spec/https.ts';
+import { httpsCertificatesFolder } from '../spec/https.ts';
 import { renderedResourcesKey } from '../kubernetes/initial-resources.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 
 export const iamRoleStep = (role: MachineRole): StepName<'role'> => `access/role-${role}`;
 export const instanceProfileStep = (role: MachineRole): StepName<'instance-profile'> =>
   `access/instance-profile-${role}`;
-export const authorityStep = (id: string): StepName<'authority'> => `pki/${id}`;
+export const certificateAuthorityStepId = (id: string): StepName<'authority'> => `pki/${id}`;
 
 /** The zone store folder of the zone's CAs. */
-export const authoritiesFolder = ({
+export const certificateAuthoritiesFolder = ({
   facts,
   zone,
 }: {
@@ -35,8 +35,9 @@ export const authoritiesFolder = ({
 }): string => `${facts.storePrefix}zones/${zone}/pki`;
 
 /** The zone store key of the services CA certificate, which is not secret. */
-export const servicesAuthorityKey = (of: Parameters<typeof authoritiesFolder>[0]): string =>
-  `${authoritiesFolder(of)}/${SERVICES_AUTHORITY}/certificate.pem`;
+export const servicesCaCertificateStoreKey = (
+  of: Parameters<typeof certificateAuthoritiesFolder>[0],
+): string => `${certificateAuthoritiesFolder(of)}/${SERVICES_AUTHORITY}/certificate.pem`;
 
 /** An IAM role and an instance profile for each machine role. */
 export const iamSteps = (layout: ZoneLayout): PlannedStep[] =>
@@ -87,7 +88,7 @@ const ownPrefix = ({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'][nu
 const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][number] => ({
   Effect: 'Allow',
   Action: ['s3:GetObject'],
-  Resource: [`arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${fenceKey(zone)}`],
+  Resource: [`arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${zoneLockDocumentKey(zone)}`],
 });
 
 /**
@@ -127,7 +128,7 @@ function publicCertificates(layout: ZoneLayout): PlanOf<'role'>['statements'] {
     {
       Effect: 'Allow',
       Action: ['s3:GetObject', 's3:PutObject'],
-      Resource: [arn(`${httpsFolder(zone, facts.storePrefix)}*`)],
+      Resource: [arn(`${httpsCertificatesFolder(zone, facts.storePrefix)}*`)],
     },
     ...servicesCaAccess(layout),
     ...(spec.https.challenge === 'dns' ? dnsChallenges(layout) : []),
@@ -140,7 +141,7 @@ const servicesCaAccess = (layout: ZoneLayout): PlanOf<'role'>['statements'] => [
     Effect: 'Allow',
     Action: ['s3:GetObject'],
     Resource: [
-      `arn:${partitionOf(layout.spec.region)}:s3:::${layout.facts.bucket}/${servicesAuthorityKey(layout)}`,
+      `arn:${partitionOf(layout.spec.region)}:s3:::${layout.facts.bucket}/${servicesCaCertificateStoreKey(layout)}`,
     ],
   },
 ];
@@ -188,16 +189,16 @@ const STATEMENTS_BY_ROLE: Readonly<
   ],
 };
 
-export const authoritySteps = (layout: ZoneLayout): PlannedStep[] =>
+export const certificateAuthoritySteps = (layout: ZoneLayout): PlannedStep[] =>
   [...AUTHORITY_IDS, SERVICES_AUTHORITY, SERVICE_ACCOUNT_KEY.id].map((id) => ({
-    step: authorityStep(id),
+    step: certificateAuthorityStepId(id),
     kind: 'authority',
     name: `${layout.domain}-${id}`,
     summary:
       id === SERVICE_ACCOUNT_KEY.id ? 'making the key of service accounts' : `making the ${id} authority`,
     plan: {
       bucket: layout.facts.bucket,
-      prefix: authoritiesFolder(layout),
+      prefix: certificateAuthoritiesFolder(layout),
       profile: id,
       // Use the full domain, because zones of different environments can share a name like "zone03".
       zone: layout.domain,
@@ -246,7 +247,7 @@ function relayAccess(
   const { invitation, claim } = externalHostStoreKeys(zone, anyHost);
   const prefixes = {
     ...workerRoleId,
-    format: arn(`${machineKeys(`{}:${anyHost}`, facts.storePrefix).prefix}*`),
+    format: arn(`${zoneStoreKeysOfMachine(`{}:${anyHost}`, facts.storePrefix).prefix}*`),
   };
   return [
     { Effect: 'Allow', Action: ['s3:GetObject'], Resource: [arn(invitation)] },

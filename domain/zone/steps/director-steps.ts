@@ -5,9 +5,9 @@ import type { EtcdMembership } from '../../resources/etcd-member.ts';
 import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import { certificatesStep, instanceStep } from './machine-steps.ts';
 
-export const etcdMemberStep = (machine: string, cluster: EtcdCluster): StepName<'etcd-member'> =>
+export const etcdMemberStepId = (machine: string, cluster: EtcdCluster): StepName<'etcd-member'> =>
   `machines/${machine}/etcd-member-${cluster}`;
-export const etcdVoterStep = (machine: string, cluster: EtcdCluster): StepName<'etcd-voter'> =>
+export const etcdVoterStepId = (machine: string, cluster: EtcdCluster): StepName<'etcd-voter'> =>
   `machines/${machine}/etcd-voter-${cluster}`;
 
 type Director = Pick<MachinePlan, 'slot' | 'privateIp'>;
@@ -45,21 +45,21 @@ export function withEtcdMemberSteps(
   const members = etcdMembersOf(machine).flatMap((member): PlannedStep[] => [
     {
       ...common,
-      step: etcdMemberStep(name, member.cluster),
+      step: etcdMemberStepId(name, member.cluster),
       kind: 'etcd-member',
       summary: `adding ${name} to etcd "${member.cluster}" as a learner`,
       plan: { ...member, others: peerUrlsByName(others, member.cluster) },
     },
     {
       ...common,
-      step: etcdVoterStep(name, member.cluster),
+      step: etcdVoterStepId(name, member.cluster),
       kind: 'etcd-voter',
       summary: `promoting ${name} in etcd "${member.cluster}"`,
       plan: member,
-      after: [etcdMemberStep(name, member.cluster), certificatesStep(name)],
+      after: [etcdMemberStepId(name, member.cluster), certificatesStep(name)],
     },
   ]);
-  const memberSteps = ETCD_CLUSTERS.map((cluster) => etcdMemberStep(name, cluster));
+  const memberSteps = ETCD_CLUSTERS.map((cluster) => etcdMemberStepId(name, cluster));
   const waits = (step: PlannedStep): PlannedStep =>
     step.step === instanceStep(name) ? { ...step, after: [...(step.after ?? []), ...memberSteps] } : step;
   return [...steps.map(waits), ...members];

@@ -76,13 +76,13 @@ export const balancerSecurityGroupRules = (
 });
 
 /** The rules that let clients outside the zone reach the API servers. */
-export const externalApiRules = (layout: ZoneLayout): PlannedSecurityGroupRule[] =>
+export const externalApiServerIngressRules = (layout: ZoneLayout): PlannedSecurityGroupRule[] =>
   loadBalancedRoles(layout).includes('director')
     ? [tcpRule(API_PORT, securityGroupPeer('director-balancer'), 'API server')]
     : apiClients(layout);
 
 /** The fields of an alias record that points at a role's load balancer. */
-export const balancerAlias = (role: LoadBalancedRole) => ({
+export const aliasRecordForLoadBalancer = (role: LoadBalancedRole) => ({
   values: [output(balancerStep(role), 'dnsName')],
   aliasIn: output(balancerStep(role), 'hostedZoneId'),
 });

@@ -4,9 +4,14 @@ import { monitoringSetting } from '../../machines/monitoring.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../pki/authorities.ts';
 import { nodeName, type MachineRole } from '../../pki/facts.ts';
 import { output, type OutputReference, type PlannedStep, type StepName } from '../../plan.ts';
-import { authoritiesFolder, authorityStep, instanceProfileStep, iamRoleStep } from './access-steps.ts';
+import {
+  certificateAuthoritiesFolder,
+  certificateAuthorityStepId,
+  instanceProfileStep,
+  iamRoleStep,
+} from './access-steps.ts';
 import { machineConfig } from '../layout/machine-config.ts';
-import { directorRecordSteps, publicDnsStepIds } from '../dns/dns-steps.ts';
+import { planApiServerDnsRecords, publicDnsStepIds } from '../dns/dns-steps.ts';
 import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import {
   borderAddressStep,
@@ -19,7 +24,7 @@ import {
 import { privateDnsRecordSteps } from '../dns/private-names.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { securityGroupRulesStep, securityGroupStep } from './rules.ts';
-import { persistentResourceSteps, persistentAttachments } from './slot-steps.ts';
+import { persistentResourceSteps, persistentVolumeAndEniSettings } from './slot-steps.ts';
 
 /** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
 export type RenderUserData = (config: MachineConfigInput) => string;
@@ -27,14 +32,14 @@ export type RenderUserData = (config: MachineConfigInput) => string;
 export const instanceStep = (machine: string): StepName<'instance'> => `machines/${machine}/instance`;
 export const certificatesStep = (machine: string): StepName<'machine-certificates'> =>
   `machines/${machine}/certificates`;
-export const nodeAdmissionStep = (machine: string): StepName<'node-admission'> =>
+export const nodeAdmissionStepId = (machine: string): StepName<'node-admission'> =>
   `machines/${machine}/admission`;
 /**
  * Id of the step that tracks a machine's Kubernetes Node. Initial nodes have none, as their rollback deletes the whole
  * zone.
  */
-export const nodeStep = (machine: string): StepName<'node'> => `machines/${machine}/node`;
-export const discoveryMemberStep = (machine: string): StepName<'discovery-member'> =>
+export const kubernetesNodeStepId = (machine: string): StepName<'node'> => `machines/${machine}/node`;
+export const discoveryMemberStepId = (machine: string): StepName<'discovery-member'> =>
   `machines/${machine}/discovery`;
 const elasticIpStep = (machine: string): StepName<'elastic-ip-association'> =>
   `machines/${machine}/elastic-ip`;
@@ -49,7 +54,7 @@ export const machineSteps = (layout: ZoneLayout, userDataOf: RenderUserData): Pl
     ...(machine.role === 'border' ? [elasticIp(layout, machine)] : []),
     ...privateDnsRecordSteps(layout, machine, output(instanceStep(machine.name))),
     certificates(layout, machine),
-    ...directorRecordSteps(layout, machine, certificatesStep(machine.name)),
+    ...planApiServerDnsRecords(layout, machine, certificatesStep(machine.name)),
     ...podRoutes(layout, machine),
     ...(machine.role === 'director' ? [] : [discovery(layout, machine)]),
     ...(machine.role === 'worker' ? [admission(layout, machine)] : []),
@@ -70,7 +75,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       instanceType,
       root: { encrypted: true, volume: rootVolume },
       ...pickInstanceOptions(machine),
-      ...persistentAttachments(machine),
+      ...persistentVolumeAndEniSettings(machine),
       subnetId: output(subnetStep(subnet)),
       privateIp,
       securityGroupIds: [output(securityGroupStep(role))],
@@ -117,7 +122,7 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
   plan: {
     bucket: layout.facts.bucket,
     ...(layout.facts.storePrefix === '' ? {} : { storePrefix: layout.facts.storePrefix }),
-    authorities: authoritiesFolder(layout),
+    authorities: certificateAuthoritiesFolder(layout),
     roleId: output(iamRoleStep(machine.role)),
     instanceId: output(instanceStep(machine.name)),
     role: machine.role,
@@ -133,8 +138,8 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
     },
   },
   after: [
-    ...AUTHORITY_IDS.map(authorityStep),
-    ...(machine.role === 'director' ? [authorityStep(SERVICE_ACCOUNT_KEY.id)] : []),
+    ...AUTHORITY_IDS.map(certificateAuthorityStepId),
+    ...(machine.role === 'director' ? [certificateAuthorityStepId(SERVICE_ACCOUNT_KEY.id)] : []),
     // A border needs its Elastic IP to upload its signing requests to the zone store.
     ...(machine.role === 'border' ? [elasticIpStep(machine.name)] : []),
   ],
@@ -162,7 +167,7 @@ const podRoutes = (layout: ZoneLayout, machine: MachinePlan): PlannedStep[] => {
  * Plans a machine's access to the service discovery etcd, where worker nodes register pods and borders look them up.
  */
 const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
-  step: discoveryMemberStep(machine.name),
+  step: discoveryMemberStepId(machine.name),
   kind: 'discovery-member',
   name: nameOf(layout, machine),
   role: machine.role,
@@ -185,7 +190,7 @@ const controlPlane = (layout: ZoneLayout): string[] =>
 
 /** Makes a node schedulable, once its pods are routable and the border can reach the API server. */
 const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
-  step: nodeAdmissionStep(machine.name),
+  step: nodeAdmissionStepId(machine.name),
   kind: 'node-admission',
   name: nameOf(layout, machine),
   role: machine.role,
@@ -198,7 +203,7 @@ const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   after: [
     ...ROUTE_TABLES.map((table) => podRouteStep(machine.name, table)),
     certificatesStep(machine.name),
-    discoveryMemberStep(machine.name),
+    discoveryMemberStepId(machine.name),
     ...controlPlane(layout),
   ],
 });

@@ -103,7 +103,7 @@ export const natGatewayAzLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonl
  *
  * @param nats the letters of the zone's NAT gateways
  */
-export const natGatewayFor = (letter: AzLetter, nats: readonly AzLetter[]): AzLetter =>
+export const chooseNatGatewayAzLetter = (letter: AzLetter, nats: readonly AzLetter[]): AzLetter =>
   nats.includes(letter) ? letter : 'a';
 
 const natSteps = (layout: ZoneLayout): PlannedStep[] =>
@@ -157,7 +157,7 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
       },
     },
     ...AZ_LETTERS.map((letter): PlannedStep => {
-      const nat = natGatewayFor(letter, nats);
+      const nat = chooseNatGatewayAzLetter(letter, nats);
       return {
         step: privateRouteStep(letter),
         kind: 'route',

@@ -53,7 +53,7 @@ export const allTrafficRule = (peer: SecurityGroupPeer, description: string): Pl
 });
 
 /** DNS needs both UDP and TCP. */
-export const dnsRules = (peer: SecurityGroupPeer): PlannedSecurityGroupRule[] => [
+export const securityGroupRulesForDns = (peer: SecurityGroupPeer): PlannedSecurityGroupRule[] => [
   udpRule(53, peer, 'names of the zone'),
   tcpRule(53, peer, 'names of the zone'),
 ];

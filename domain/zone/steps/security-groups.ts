@@ -6,7 +6,7 @@ import { output, type PlannedStep } from '../../plan.ts';
 import { isEqualJson } from '../../hash.ts';
 import {
   API_PORT as API,
-  externalApiRules,
+  externalApiServerIngressRules,
   loadBalancedRoles,
   balancerSecurityGroupRules,
 } from './load-balancer-steps.ts';
@@ -15,7 +15,7 @@ import { VPC_STEP } from './network-steps.ts';
 import {
   allTrafficRule,
   securityGroupPeer,
-  dnsRules,
+  securityGroupRulesForDns,
   securityGroupRulesStep,
   securityGroupStep,
   tcpRule,
@@ -67,8 +67,10 @@ function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
     ingress: [
       ...[...new Set(spec.border.publicPorts)].map((port) => tcpRule(port, ANY_IPV4_PEER, 'public')),
       ...[...new Set(spec.border.sshFrom)].map((cidr) => tcpRule(SSH, { cidr }, 'ssh')),
-      ...(['director', 'worker'] as const).flatMap((role) => dnsRules(securityGroupPeer(role))),
-      ...dnsRules(pods(layout)),
+      ...(['director', 'worker'] as const).flatMap((role) =>
+        securityGroupRulesForDns(securityGroupPeer(role)),
+      ),
+      ...securityGroupRulesForDns(pods(layout)),
       ...(spec.hosts
         ? [tcpRule(HOST_RELAY_ADDRESS.port, { cidr: spec.hosts.cidr }, 'zone store, for hosts')]
         : []),
@@ -123,7 +125,7 @@ function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
       ...members,
       tcpRule(API, securityGroupPeer('border'), 'API server'),
       tcpRule(API, securityGroupPeer('worker'), 'API server'),
-      ...externalApiRules(layout),
+      ...externalApiServerIngressRules(layout),
       // Pod traffic keeps its source address, which belongs to no security group.
       tcpRule(API, pods(layout), 'API server, from pods'),
       tcpRule(ETCD_CLIENT, securityGroupPeer('border'), 'health of etcd'),
@@ -136,7 +138,7 @@ function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
     egress: [
       ...COMMON,
       ...members,
-      ...dnsRules(securityGroupPeer('border')),
+      ...securityGroupRulesForDns(securityGroupPeer('border')),
       ...logs(layout, securityGroupPeer('border')),
       tcpRule(KUBELET, securityGroupPeer('worker'), 'kubelet: exec and logs'),
       allTrafficRule(pods(layout), 'pods: webhooks and aggregated APIs'),
@@ -157,7 +159,7 @@ function workerRules(layout: ZoneLayout): SecurityGroupRuleSet {
     ],
     egress: [
       ...COMMON,
-      ...dnsRules(securityGroupPeer('border')),
+      ...securityGroupRulesForDns(securityGroupPeer('border')),
       ...logs(layout, securityGroupPeer('border')),
       tcpRule(API, securityGroupPeer('director'), 'API server'),
       tcpRule(DISCOVERY_CLIENT, securityGroupPeer('director'), 'discovery'),

@@ -42,7 +42,7 @@ export function persistentResourceSteps({ domain }: ZoneLayout, machine: Machine
 }
 
 /** Returns the instance settings that attach the machine's persistent volume and network interface, if it has them. */
-export const persistentAttachments = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
+export const persistentVolumeAndEniSettings = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
   dataVolume
     ? { volumeId: output(dataVolumeStep(name)) }
     : etcdVolume && {

@@ -65,7 +65,7 @@ async function takenAddresses(
 }
 
 /** The first unused public address in the sandbox's block. */
-export async function freeElasticAddress(world: SimulatedAccount): Promise<string> {
+export async function findUnusedElasticIp(world: SimulatedAccount): Promise<string> {
   const elastic = xmlItems(await world.read('DescribeAddresses'), 'addressesSet').map((each) =>
     xmlText(each, 'publicIp'),
   );
@@ -90,7 +90,7 @@ const addressOf = (number: number): string =>
  * Picks a private address for a network interface that AWS creates itself. AWS can pick any free, unreserved address,
  * so the sandbox deliberately picks one that zonewright might want for a node, to expose conflicts.
  */
-export async function autoAssignAddress(world: SimulatedAccount, SubnetId: string): Promise<string> {
+export async function pickAutoAssignedPrivateIp(world: SimulatedAccount, SubnetId: string): Promise<string> {
   const [subnet] = xmlItems(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');
   const found = await world.read('GetSubnetCidrReservations', { SubnetId });
   const reserved = xmlItems(found, 'subnetIpv4CidrReservationSet').map((one) =>

@@ -1,7 +1,7 @@
 /** Runs the network load balancers that the emulator only records. Each has one node, in its first subnet. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalancerListener, BalancerNode, StartBalancer } from '../../balancer/model.ts';
-import { autoAssignAddress, freeElasticAddress } from './addresses.ts';
+import type { BalancerListener, BalancerNode, LoadBalancerNodeStarter } from '../../balancer/model.ts';
+import { pickAutoAssignedPrivateIp, findUnusedElasticIp } from './addresses.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlTextOrEmpty, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
@@ -15,7 +15,7 @@ interface Balancer {
 
 export class SimulatedLoadBalancers {
   readonly #world: SimulatedAccount;
-  readonly #start: StartBalancer;
+  readonly #start: LoadBalancerNodeStarter;
   /** Keyed by load balancer ARN. */
   readonly #all = new Map<string, Balancer>();
   /** Target group ARN → target address → time at which draining ends (Infinity while registered). */
@@ -23,7 +23,7 @@ export class SimulatedLoadBalancers {
   /** The load balancer node and listener port that check each target group, keyed by target group ARN. */
   readonly #served = new Map<string, { readonly node: BalancerNode; readonly port: number }>();
 
-  constructor(world: SimulatedAccount, start: StartBalancer) {
+  constructor(world: SimulatedAccount, start: LoadBalancerNodeStarter) {
     this.#world = world;
     this.#start = start;
   }
@@ -51,12 +51,12 @@ export class SimulatedLoadBalancers {
     ];
     const nic = await world.emulator.ec2('CreateNetworkInterface', {
       SubnetId,
-      PrivateIpAddress: await autoAssignAddress(world, SubnetId),
+      PrivateIpAddress: await pickAutoAssignedPrivateIp(world, SubnetId),
       Description: `ELB net/${xmlTextOrEmpty(created, 'LoadBalancerName')}`,
       ...Object.fromEntries(groups.map((id, at) => [`SecurityGroupId.${at + 1}`, id])),
     });
     const interfaceId = xmlTextOrEmpty(xmlChild(nic, 'networkInterface'), 'networkInterfaceId');
-    const publicIp = await freeElasticAddress(world);
+    const publicIp = await findUnusedElasticIp(world);
     world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp, isOpen: groups.length === 0 });
     world.route53.store.balancers.set(dnsName, publicIp);
     await world.mirror.apply(['networkInterfaceSet']);

@@ -6,7 +6,7 @@ import {
   AwsError,
   ec2Response,
   parseDescribeFilters,
-  listParam,
+  parseListParameter,
   type AwsResponse,
   type AwsCall,
 } from '../proxy/call.ts';
@@ -19,12 +19,12 @@ export const imageState = (image: StoredImage): string =>
   image.availableAt > Date.now() ? 'pending' : 'available';
 
 export function describeImages(world: SimulatedAccount, call: AwsCall): AwsResponse {
-  const ids = listParam(call.params, 'ImageId');
+  const ids = parseListParameter(call.params, 'ImageId');
   for (const id of ids) {
     if (world.images.image(id) === undefined)
       throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
   }
-  const owners = listParam(call.params, 'Owner');
+  const owners = parseListParameter(call.params, 'Owner');
   const filters = parseDescribeFilters(call.params);
   const found = world.images.images.filter(
     (image) =>

@@ -19,7 +19,7 @@ export function instanceStateXml(record: Pick<InstanceRecord, 'state'>): XmlObje
 }
 
 /** Overwrites the emulator's description of an instance, in place, with the state that the proxy tracks. */
-export function correctInstanceDescription(world: SimulatedAccount, instance: XmlObject): void {
+export function overlayTrackedInstanceState(world: SimulatedAccount, instance: XmlObject): void {
   const record = world.instances.get(String(instance['instanceId']));
   if (record === undefined) return;
   instance['imageId'] = record.imageId;

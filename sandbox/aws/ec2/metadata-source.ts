@@ -11,7 +11,7 @@ const RENEWED_BEFORE_MS = 10 * 60_000;
 /** How long an instance's metadata is cached. A booting machine sends dozens of requests in a row. */
 const CACHE_MS = 1000;
 
-export class ProxyMetadataSource implements MetadataSource {
+export class SimulatedInstanceMetadataSource implements MetadataSource {
   readonly #world: SimulatedAccount;
   readonly #facts = new Map<
     string,

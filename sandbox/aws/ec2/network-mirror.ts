@@ -6,7 +6,7 @@ import type { InstanceRecord } from './instance-record.ts';
 import {
   buildNetworkModel,
   NETWORK_DESCRIBE_CALLS,
-  type NonInstanceInterfaces,
+  type NonInstanceEniOwners,
   type NatGatewayState,
   type NetworkRecords,
   type NetworkResponseField,
@@ -37,7 +37,7 @@ export class NetworkMirror {
   readonly #instances: () => readonly InstanceRecord[];
   readonly #records: NetworkRecords = {};
   #applied = '';
-  readonly guests: NonInstanceInterfaces = new Map();
+  readonly guests: NonInstanceEniOwners = new Map();
 
   constructor(
     emulator: Emulator,

@@ -40,7 +40,7 @@ export interface NatGatewayState {
 export type PublicIpLookup = (instanceId: string) => string | undefined;
 
 /** Interface owners that are not instances (load balancers and non-EC2 hosts), by interface id. */
-export type NonInstanceInterfaces = Map<
+export type NonInstanceEniOwners = Map<
   string,
   Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside' | 'isOpen'>
 >;
@@ -49,7 +49,7 @@ export function buildNetworkModel(
   records: Readonly<NetworkRecords>,
   natOf: (id: string) => NatGatewayState | undefined,
   publicIpOf: PublicIpLookup,
-  guests: NonInstanceInterfaces,
+  guests: NonInstanceEniOwners,
 ): NetworkModel {
   const {
     vpcSet: vpcs = [],
@@ -119,7 +119,7 @@ function interfaceModel(
   each: XmlObject,
   hopLimits: ReadonlyMap<string, number>,
   publicIpOf: PublicIpLookup,
-  guests: NonInstanceInterfaces,
+  guests: NonInstanceEniOwners,
 ): InterfaceModel[] {
   const guest = guests.get(xmlTextOrEmpty(each, 'networkInterfaceId'));
   const instanceId = guest?.instanceId ?? xmlText(each, 'attachment', 'instanceId');

@@ -1,5 +1,5 @@
 /** Builds and looks up image and snapshot records for EC2 calls. */
-import { AwsError, tagSpecification, type AwsCall } from '../proxy/call.ts';
+import { AwsError, parseTagSpecification, type AwsCall } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { newEc2Id, ROOT_DEVICE, type StoredImage, type StoredSnapshot } from './images.ts';
 
@@ -42,7 +42,7 @@ export function newSnapshot(world: SimulatedAccount, call: AwsCall, facts: Snaps
     id: newEc2Id('snap-'),
     ownerId: world.accountId,
     startTime: new Date(now).toISOString(),
-    tags: tagSpecification(call.params, 'snapshot'),
+    tags: parseTagSpecification(call.params, 'snapshot'),
     completeAt: now + world.delays.imageMs,
     ...facts,
   };
@@ -68,7 +68,7 @@ export function newImage(
     layers: snapshot.layers,
     encrypted: snapshot.encrypted,
     public: false,
-    tags: tagSpecification(call.params, 'image'),
+    tags: parseTagSpecification(call.params, 'image'),
     availableAt: now + world.delays.imageMs,
   };
 }

@@ -2,7 +2,13 @@
  * Implements DescribeSnapshots.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeSnapshots.html
  */
-import { AwsError, parseDescribeFilters, listParam, type AwsResponse, type AwsCall } from '../proxy/call.ts';
+import {
+  AwsError,
+  parseDescribeFilters,
+  parseListParameter,
+  type AwsResponse,
+  type AwsCall,
+} from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 import { matchesFilter, matchesOwnerFilter, paginatedResponse, tagsXml } from './describe-helpers.ts';
@@ -12,12 +18,12 @@ export const snapshotState = (snapshot: StoredSnapshot): string =>
   snapshot.completeAt > Date.now() ? 'pending' : 'completed';
 
 export function describeSnapshots(world: SimulatedAccount, call: AwsCall): AwsResponse {
-  const ids = listParam(call.params, 'SnapshotId');
+  const ids = parseListParameter(call.params, 'SnapshotId');
   for (const id of ids) {
     if (world.images.snapshot(id) === undefined)
       throw new AwsError('InvalidSnapshot.NotFound', `The snapshot '${id}' does not exist.`);
   }
-  const owners = listParam(call.params, 'Owner');
+  const owners = parseListParameter(call.params, 'Owner');
   const filters = parseDescribeFilters(call.params);
   const found = world.images.snapshots.filter(
     (snapshot) =>

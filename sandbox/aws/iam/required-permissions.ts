@@ -2,7 +2,7 @@
  * Maps an API call to the IAM actions, resources and condition keys that it requires.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/
  */
-import { structListParam, type AwsCall } from '../proxy/call.ts';
+import { parseStructListParameter, type AwsCall } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
 import { ec2ResourceKindOfId, EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
@@ -153,7 +153,7 @@ const arnOf = ({ region, accountId }: EmulatedAccount, type: string, id: string)
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/supported-iam-actions-tagging.html */
 function tagOnCreatePermissions(call: AwsCall, account: EmulatedAccount): RequiredPermission[] {
-  return structListParam(call.params, 'TagSpecification').map((specification) => ({
+  return parseStructListParameter(call.params, 'TagSpecification').map((specification) => ({
     action: 'ec2:CreateTags',
     resource: arnOf(account, specification.get('ResourceType') ?? '', '*'),
     context: {
@@ -222,7 +222,7 @@ async function iamPermissions(
   const boundary = params.get('PermissionsBoundary') ?? known?.boundary;
   const context: ConditionKeys = boundary === undefined ? {} : { 'iam:PermissionsBoundary': boundary };
   const permissions: RequiredPermission[] = [{ action, resource, context }];
-  if (structListParam(params, 'Tags.member').length > 0 && name.startsWith('Create'))
+  if (parseStructListParameter(params, 'Tags.member').length > 0 && name.startsWith('Create'))
     permissions.push({ action: `iam:Tag${noun}`, resource });
   if (name === 'AddRoleToInstanceProfile') {
     const role = await lookUp(emulator, 'Role', params.get('RoleName') ?? '');

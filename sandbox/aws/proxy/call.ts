@@ -56,14 +56,14 @@ export type NextHandler = (call: AwsCall) => Promise<AwsResponse>;
  * Middleware that adds an AWS behaviour that the emulator lacks. Before calling `next`, a rule may reject, rewrite or
  * handle the call. Afterwards, it may rewrite the response and update the proxy's state.
  */
-export interface AwsEmulation {
+export interface AwsBehaviorMiddleware {
   readonly name: string;
   /** The API actions that the rule handles, such as `ec2:RunInstances`. A trailing `*` is a wildcard. */
   readonly actions: readonly string[];
   apply(call: AwsCall, next: NextHandler): Promise<AwsResponse>;
 }
 
-export function emulationHandlesCall(rule: AwsEmulation, call: AwsCall): boolean {
+export function middlewareHandlesAwsCall(rule: AwsBehaviorMiddleware, call: AwsCall): boolean {
   const name = `${call.service}:${call.action}`;
   return rule.actions.some((each) =>
     each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name,
@@ -75,7 +75,7 @@ export const isReadOnlyAction = (action: string): boolean =>
   /^(Describe|Get|List|Head|Search|Lookup|Simulate)/.test(action);
 
 /** Reads a list parameter of the query protocol: the values of `Name.1`, `Name.2` and so on, in order. */
-export function listParam(params: URLSearchParams, name: string): string[] {
+export function parseListParameter(params: URLSearchParams, name: string): string[] {
   const values: Array<[number, string]> = [];
   for (const [key, value] of params) {
     const index = key.startsWith(`${name}.`) ? key.slice(name.length + 1) : '';
@@ -85,7 +85,7 @@ export function listParam(params: URLSearchParams, name: string): string[] {
 }
 
 /** Reads a list of structures (`Name.1.Key`, `Name.2.Key`) as one map each, keyed by the text after the number. */
-export function structListParam(params: URLSearchParams, name: string): Array<Map<string, string>> {
+export function parseStructListParameter(params: URLSearchParams, name: string): Array<Map<string, string>> {
   const found = new Map<number, Map<string, string>>();
   for (const [key, value] of params) {
     const match = key.startsWith(`${name}.`) ? /^(\d+)\.(.+)$/.exec(key.slice(name.length + 1)) : null;
@@ -104,7 +104,7 @@ export interface DescribeFilter {
 }
 
 export function parseDescribeFilters(params: URLSearchParams): DescribeFilter[] {
-  return structListParam(params, 'Filter').map((filter) => ({
+  return parseStructListParameter(params, 'Filter').map((filter) => ({
     name: filter.get('Name') ?? '',
     values: [...filter].filter(([key]) => key.startsWith('Value.')).map(([, value]) => value),
   }));
@@ -125,9 +125,9 @@ export function setDescribeFilters(params: URLSearchParams, filters: readonly De
 }
 
 /** Tags of the `TagSpecification` for this type of resource. */
-export function tagSpecification(params: URLSearchParams, resourceType: string): Record<string, string> {
+export function parseTagSpecification(params: URLSearchParams, resourceType: string): Record<string, string> {
   const tags: Record<string, string> = {};
-  for (const specification of structListParam(params, 'TagSpecification')) {
+  for (const specification of parseStructListParameter(params, 'TagSpecification')) {
     if (specification.get('ResourceType') !== resourceType) continue;
     for (let i = 1; specification.has(`Tag.${i}.Key`); i++) {
       tags[specification.get(`Tag.${i}.Key`)!] = specification.get(`Tag.${i}.Value`) ?? '';

@@ -8,7 +8,7 @@ import type { FaultEffect } from './faults.ts';
 /** Thrown after a fault has dropped the connection, so no response can be sent. */
 export class ConnectionDroppedError extends Error {}
 
-export interface FaultedCall<T> {
+export interface CallWithInjectedFaults<T> {
   readonly service: string;
   readonly effects: readonly FaultEffect[];
   readonly socket: Socket;
@@ -20,7 +20,7 @@ export interface FaultedCall<T> {
 }
 
 /** @throws {ConnectionDroppedError} if a fault drops the connection; {AwsError} if a fault fails the call */
-export async function runWithFaults<T>(call: FaultedCall<T>): Promise<T> {
+export async function runWithFaults<T>(call: CallWithInjectedFaults<T>): Promise<T> {
   const { service, effects, socket, work } = call;
   for (const effect of effects) await before(service, effect, socket);
   const delayed = effects.find((effect) => effect.kind === 'delay-effect');

@@ -1,14 +1,14 @@
 /** Assembles the AWS API proxy: authentication, rules, fault injection, S3 and the control API. */
 import { join } from 'node:path';
 import pLimit from 'p-limit';
-import type { StartBalancer } from '../../balancer/model.ts';
+import type { LoadBalancerNodeStarter } from '../../balancer/model.ts';
 import type { Machines, MetadataSource } from '../../machines/model.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
 import { createUnbootedInstanceApi } from '../ec2/hollow.ts';
 import { bootNonEc2Host, removeNonEc2Hosts } from '../ec2/hosts.ts';
 import { ImageStore, type StoredImage } from '../ec2/images.ts';
 import { Instances } from '../ec2/instances.ts';
-import { ProxyMetadataSource } from '../ec2/metadata-source.ts';
+import { SimulatedInstanceMetadataSource } from '../ec2/metadata-source.ts';
 import { NatGateways } from '../ec2/nat-gateways.ts';
 import { NetworkMirror } from '../ec2/network-mirror.ts';
 import { Authorizer } from '../iam/access.ts';
@@ -16,19 +16,19 @@ import { Identities } from '../iam/identity.ts';
 import { Route53 } from '../route53/service.ts';
 import { cloudFormationEmulation } from '../rules/cloudformation.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
-import { createAwsEmulations } from '../rules/index.ts';
+import { createAwsProxyMiddlewares } from '../rules/index.ts';
 import { iamPolicySimulatorEmulation } from '../rules/simulations.ts';
 import { S3Server } from '../s3/server.ts';
 import { BucketSettings } from '../s3/settings.ts';
 import { CallLog } from './call-log.ts';
-import type { AwsEmulation } from './call.ts';
+import type { AwsBehaviorMiddleware } from './call.ts';
 import { handleControlRequest, type ProxyControlApiDependencies } from './control.ts';
 import { Emulator } from './emulator.ts';
 import { Faults } from './faults.ts';
 import { listAllResources } from './inventory.ts';
 import type { AwsProfile } from './profiles.ts';
 import { AwsProxyServer } from './server.ts';
-import { StaleReads } from './stale-reads.ts';
+import { EventualConsistencySimulator } from './stale-reads.ts';
 import type { SimulatedAccount } from './world.ts';
 import { xmlItems, xmlText } from './xml.ts';
 
@@ -42,10 +42,10 @@ export interface AwsProxyOptions {
   readonly s3: { readonly url: string; readonly accessKeyId: string; readonly secretAccessKey: string };
   readonly network: Network;
   readonly machines: Machines;
-  readonly startBalancer: StartBalancer;
+  readonly startBalancer: LoadBalancerNodeStarter;
   readonly profile: AwsProfile;
   /** An extra proxy rule that wraps all others, so it sees responses exactly as clients receive them. */
-  readonly watch?: AwsEmulation;
+  readonly watch?: AwsBehaviorMiddleware;
   /** Includes request parameters in the call log. */
   readonly logsParameters?: boolean;
 }
@@ -70,7 +70,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
   await emulator.reset();
   const identities = new Identities(accountId, options.admin);
   const faults = new Faults();
-  const stale = new StaleReads(options.profile.unseenSeconds);
+  const stale = new EventualConsistencySimulator(options.profile.unseenSeconds);
   const log = new CallLog(join(home, 'log', 'aws-calls.jsonl'), options.logsParameters);
   const server = new S3Server(options.s3.url, options.s3.accessKeyId, options.s3.secretAccessKey, region);
   const settings = new BucketSettings(join(home, 's3-settings.json'));
@@ -78,7 +78,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
     proxy.read('ec2', action, params),
   );
   const access = new Authorizer({ ...world, unseenMs: world.delays.policyMs });
-  const metadata = new ProxyMetadataSource(world);
+  const metadata = new SimulatedInstanceMetadataSource(world);
   let register = (_domain: string): Promise<void> => Promise.resolve();
   const controlParts: ProxyControlApiDependencies = {
     log,
@@ -104,7 +104,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
       options.watch ?? [],
       iamPolicySimulatorEmulation(world, access),
       cloudFormationEmulation({ region, credentials: options.admin }),
-      createAwsEmulations(world),
+      createAwsProxyMiddlewares(world),
     ].flat(),
     s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
     control: (request, response) => handleControlRequest(controlParts, request, response),

@@ -8,7 +8,7 @@ import { parseSignature, sha256 } from '../iam/signature.ts';
 import { handleS3Request, type S3ProxyDependencies } from '../s3/proxy.ts';
 import { redactedParameters, type CallLog } from './call-log.ts';
 import {
-  emulationHandlesCall,
+  middlewareHandlesAwsCall,
   AwsError,
   throwIfDryRun,
   isReadOnlyAction,
@@ -16,7 +16,7 @@ import {
   type AwsCall,
   type CallerIdentity,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from './call.ts';
 import { runWithFaults } from './fault-injection.ts';
 import type { Faults } from './faults.ts';
@@ -28,7 +28,7 @@ import {
   sendResponse,
   type RequestState,
 } from './forwarding.ts';
-import type { StaleReads } from './stale-reads.ts';
+import type { EventualConsistencySimulator } from './stale-reads.ts';
 import type { SimulatedAccount } from './world.ts';
 import type { XmlObject } from './xml.ts';
 
@@ -40,10 +40,10 @@ export interface AwsProxyDependencies {
   readonly identities: Identities;
   readonly access: Authorizer;
   readonly faults: Faults;
-  readonly stale: StaleReads;
+  readonly stale: EventualConsistencySimulator;
   readonly log: CallLog;
   readonly s3: S3ProxyDependencies;
-  readonly rules: readonly AwsEmulation[];
+  readonly rules: readonly AwsBehaviorMiddleware[];
   /** Handles requests to the sandbox's control API, under `/_sandbox/`. */
   readonly control: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 }
@@ -173,7 +173,7 @@ export class AwsProxyServer {
     await access.authorise(call);
     throwIfDryRun(call);
     const inner = this.#chain(call);
-    const chain: NextHandler = emulationHandlesCall(stale, call)
+    const chain: NextHandler = middlewareHandlesAwsCall(stale, call)
       ? (passed) => stale.apply(passed, inner)
       : inner;
     if (isReadOnlyAction(call.action)) return chain(call);
@@ -187,7 +187,7 @@ export class AwsProxyServer {
   #chain(call: AwsCall): NextHandler {
     const { world, rules } = this.#parts;
     return rules
-      .filter((rule) => emulationHandlesCall(rule, call))
+      .filter((rule) => middlewareHandlesAwsCall(rule, call))
       .reduceRight<NextHandler>(
         (next, rule) => (passed) => rule.apply(passed, next),
         (passed) => world.emulator.forward(passed),

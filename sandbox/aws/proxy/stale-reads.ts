@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/ec2/latest/devguide/eventual-consistency.html
  */
 import { AwsError, isReadOnlyAction } from './call.ts';
-import type { AwsResponse, AwsCall, NextHandler, AwsEmulation } from './call.ts';
+import type { AwsResponse, AwsCall, NextHandler, AwsBehaviorMiddleware } from './call.ts';
 import { ec2ResourceKindOfId, EC2_RESOURCE_KINDS } from './kinds.ts';
 import type { AwsProfile } from './profiles.ts';
 import { isXmlObject, xmlItems } from './xml.ts';
@@ -13,7 +13,7 @@ import type { XmlObject, XmlValue } from './xml.ts';
 const CREATES = /^(Create|Run|Allocate|Copy|Register)/;
 const NAMES = ['RoleName', 'InstanceProfileName', 'PolicyName'];
 
-export class StaleReads implements AwsEmulation {
+export class EventualConsistencySimulator implements AwsBehaviorMiddleware {
   readonly name = 'stale-reads';
   readonly actions = ['ec2:*', 'iam:*', 'route53:*'];
   readonly #hidden = new Map<string, number>();

@@ -11,7 +11,7 @@ import type { NetworkMirror } from '../ec2/network-mirror.ts';
 import type { AwsDelays, AwsProfile, Quotas } from './profiles.ts';
 import type { Route53 } from '../route53/service.ts';
 import type { XmlObject } from './xml.ts';
-import type { StartBalancer } from '../../balancer/model.ts';
+import type { LoadBalancerNodeStarter } from '../../balancer/model.ts';
 
 export interface SimulatedAccount {
   readonly region: string;
@@ -26,7 +26,7 @@ export interface SimulatedAccount {
   readonly instances: Instances;
   readonly network: Network;
   readonly machines: Machines;
-  readonly startBalancer: StartBalancer;
+  readonly startBalancer: LoadBalancerNodeStarter;
   readonly mirror: NetworkMirror;
   readonly route53: Route53;
   /** Serializes changes to EC2 records, so that code holding the lock sees a consistent view. */

@@ -2,7 +2,7 @@
 import { AwsError, type AwsResponse } from '../proxy/call.ts';
 import { xmlChild, xmlText } from '../proxy/xml.ts';
 import { normalizeDnsName } from './records.ts';
-import { changeXml, delegationSetXml, route53Response, hostedZoneXml } from './render.ts';
+import { route53ChangeInfoXml, delegationSetXml, route53Response, hostedZoneXml } from './render.ts';
 import type { Route53Request } from './request.ts';
 import {
   apexRecords,
@@ -44,7 +44,7 @@ export function createHostedZone(
   store.zones.set(zone.id, zone);
   const answer = route53Response(call, {
     HostedZone: hostedZoneXml(zone),
-    ChangeInfo: changeXml(store.submitChange(''), changeMs),
+    ChangeInfo: route53ChangeInfoXml(store.submitChange(''), changeMs),
     ...(vpcId === undefined ? { DelegationSet: delegationSetXml(delegationSet) } : {}),
   });
   const location = `https://route53.amazonaws.com/2013-04-01/hostedzone/${zone.id}`;
@@ -76,7 +76,7 @@ export function deleteHostedZone(store: Route53Store, { call, id, changeMs }: Ro
   }
   store.zones.delete(id);
   if (!zone.delegationSet.reusable) store.sets.delete(zone.delegationSet.id);
-  return route53Response(call, { ChangeInfo: changeXml(store.submitChange(''), changeMs) });
+  return route53Response(call, { ChangeInfo: route53ChangeInfoXml(store.submitChange(''), changeMs) });
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateReusableDelegationSet.html */

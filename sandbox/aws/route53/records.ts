@@ -164,7 +164,7 @@ export function compareRecordSets(a: RecordSet, b: RecordSet): number {
 }
 
 /** Whether the record sorts at or after the start position of a list request. */
-export function isAtOrAfterListStart(record: RecordSet, query: URLSearchParams): boolean {
+export function isRecordAtOrAfterPageStart(record: RecordSet, query: URLSearchParams): boolean {
   const name = query.get('name');
   if (name === null) return true;
   const weighted = { identifier: query.get('identifier') ?? '', weight: 0 };

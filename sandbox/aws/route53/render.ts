@@ -28,7 +28,7 @@ export function delegationSetXml(set: DelegationSet): XmlObject {
 }
 
 /** Renders a change's status: PENDING for `changeMs` after it is submitted, then INSYNC. */
-export function changeXml(change: Route53Change, changeMs: number): XmlObject {
+export function route53ChangeInfoXml(change: Route53Change, changeMs: number): XmlObject {
   return {
     Id: `/change/${change.id}`,
     Status: Date.now() - change.submittedAt.getTime() < changeMs ? 'PENDING' : 'INSYNC',

@@ -4,7 +4,7 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/Welcome.html
  */
 import type { SandboxAddresses } from '../../network/model.ts';
-import type { AwsResponse, AwsCall, NextHandler, AwsEmulation } from '../proxy/call.ts';
+import type { AwsResponse, AwsCall, NextHandler, AwsBehaviorMiddleware } from '../proxy/call.ts';
 import {
   requireHealthCheck,
   createHealthCheck,
@@ -12,8 +12,14 @@ import {
   listHealthChecks,
 } from './health-checks.ts';
 import { createDelegationSet, createHostedZone, deleteDelegationSet, deleteHostedZone } from './lifecycle.ts';
-import { applyRecordChanges, isAtOrAfterListStart, parseChangeBatch } from './records.ts';
-import { changeXml, delegationSetXml, recordXml, route53Response, hostedZoneXml } from './render.ts';
+import { applyRecordChanges, isRecordAtOrAfterPageStart, parseChangeBatch } from './records.ts';
+import {
+  route53ChangeInfoXml,
+  delegationSetXml,
+  recordXml,
+  route53Response,
+  hostedZoneXml,
+} from './render.ts';
 import type { Route53Request } from './request.ts';
 import { Route53Store } from './store.ts';
 import { xmlItems, xmlChild, parseXml, xmlText } from '../proxy/xml.ts';
@@ -23,7 +29,7 @@ type Handler = (store: Route53Store, request: Route53Request) => AwsResponse;
 /** Actions that change the data served by the name servers. */
 const CHANGES = new Set(['CreateHostedZone', 'DeleteHostedZone', 'ChangeResourceRecordSets']);
 
-export class Route53 implements AwsEmulation {
+export class Route53 implements AwsBehaviorMiddleware {
   readonly name = 'route53';
   readonly actions = ['route53:*'];
   readonly store: Route53Store;
@@ -80,11 +86,11 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     zone.records = applyRecordChanges(zone, parseChangeBatch(fields));
     zone.serial += 1;
     const change = store.submitChange(xmlText(xmlChild(fields, 'ChangeBatch'), 'Comment') ?? '');
-    return route53Response(call, { ChangeInfo: changeXml(change, changeMs) });
+    return route53Response(call, { ChangeInfo: route53ChangeInfoXml(change, changeMs) });
   },
   ListResourceRecordSets: listRecords,
   GetChange: (store, { call, id, changeMs }) =>
-    route53Response(call, { ChangeInfo: changeXml(store.change(id), changeMs) }),
+    route53Response(call, { ChangeInfo: route53ChangeInfoXml(store.change(id), changeMs) }),
   GetReusableDelegationSet: (store, { call, id }) =>
     route53Response(call, { DelegationSet: delegationSetXml(store.set(id)) }),
   ListReusableDelegationSets: (store, { call }) => {
@@ -155,7 +161,7 @@ function listHostedZones(store: Route53Store, { call }: Route53Request): AwsResp
 function listRecords(store: Route53Store, { call, id }: Route53Request): AwsResponse {
   const { query } = call;
   const maxItems = Math.min(Number(query.get('maxitems') ?? '300'), 300);
-  const records = store.zone(id).records.filter((each) => isAtOrAfterListStart(each, query));
+  const records = store.zone(id).records.filter((each) => isRecordAtOrAfterPageStart(each, query));
   const rest = records[maxItems];
   return route53Response(call, {
     ResourceRecordSets: { ResourceRecordSet: records.slice(0, maxItems).map((record) => recordXml(record)) },

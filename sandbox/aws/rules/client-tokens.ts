@@ -8,7 +8,7 @@ import {
   isSuccessResponse,
   type AwsResponse,
   type AwsCall,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import { ec2ResourceKindOfId } from '../proxy/kinds.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
@@ -32,7 +32,7 @@ interface Remembered {
   readonly answer: AwsResponse;
 }
 
-export function clientTokenEmulation(world: SimulatedAccount): AwsEmulation {
+export function clientTokenEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   const remembered = new Map<string, Remembered>();
   return {
     name: 'client-tokens',

@@ -5,8 +5,17 @@
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
  */
 import { randomUUID } from 'node:crypto';
-import { AwsError, structListParam, type AwsCall, type AwsEmulation } from '../proxy/call.ts';
-import { STACK_RESOURCES, type CreatedStackResource, type StackConnection } from './stack-resources.ts';
+import {
+  AwsError,
+  parseStructListParameter,
+  type AwsCall,
+  type AwsBehaviorMiddleware,
+} from '../proxy/call.ts';
+import {
+  CLOUDFORMATION_RESOURCE_CREATORS,
+  type CreatedStackResource,
+  type CloudFormationClientConfig,
+} from './stack-resources.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
 interface ChangeSet {
@@ -24,9 +33,9 @@ interface Stack {
   readonly events: XmlObject[];
 }
 
-type Account = Omit<StackConnection, 'endpoint'>;
+type Account = Omit<CloudFormationClientConfig, 'endpoint'>;
 
-export function cloudFormationEmulation(account: Account): AwsEmulation {
+export function cloudFormationEmulation(account: Account): AwsBehaviorMiddleware {
   const service = new CloudFormation(account);
   return {
     name: 'cloudformation',
@@ -84,7 +93,9 @@ class CloudFormation {
   #createChangeSet(stack: string, params: URLSearchParams): XmlObject {
     if (params.get('ChangeSetType') === 'CREATE')
       this.#stacks.set(stack, { status: 'REVIEW_IN_PROGRESS', resources: [], outputs: [], events: [] });
-    const given = structListParam(params, 'Parameters.member').filter((one) => one.has('ParameterValue'));
+    const given = parseStructListParameter(params, 'Parameters.member').filter((one) =>
+      one.has('ParameterValue'),
+    );
     const parameters = Object.fromEntries(
       given.map((one) => [one.get('ParameterKey') ?? '', one.get('ParameterValue') ?? '']),
     );
@@ -170,13 +181,13 @@ export interface CloudFormationTemplate {
 class StackCreation {
   readonly #template: CloudFormationTemplate;
   readonly #parameters: Readonly<Record<string, string>>;
-  readonly #connection: StackConnection;
+  readonly #connection: CloudFormationClientConfig;
   readonly #created = new Map<string, CreatedStackResource>();
 
   constructor(
     template: CloudFormationTemplate,
     parameters: Readonly<Record<string, string>>,
-    connection: StackConnection,
+    connection: CloudFormationClientConfig,
   ) {
     this.#template = template;
     this.#parameters = parameters;
@@ -187,7 +198,7 @@ class StackCreation {
     const known = this.#created.get(name);
     if (known !== undefined) return known;
     const { Type = '', Properties } = this.#template.Resources[name] ?? {};
-    const create = STACK_RESOURCES[Type];
+    const create = CLOUDFORMATION_RESOURCE_CREATORS[Type];
     if (create === undefined) throw new Error(`The sandbox cannot create "${name}" of type "${Type}"`);
     const created = await create(
       (await this.evaluate(Properties)) as Record<string, unknown>,

@@ -2,11 +2,11 @@
  * Returns the machine's console output.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html
  */
-import { ec2Response, type AwsEmulation } from '../proxy/call.ts';
+import { ec2Response, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function consoleOutputEmulation(world: SimulatedAccount): AwsEmulation {
+export function consoleOutputEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'console-output',
     actions: ['ec2:GetConsoleOutput'],

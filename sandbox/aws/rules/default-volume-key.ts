@@ -2,11 +2,11 @@
  * The account's default KMS key for EBS, which the emulator cannot report.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetEbsDefaultKmsKeyId.html
  */
-import { ec2Response, type AwsEmulation } from '../proxy/call.ts';
+import { ec2Response, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 
 const AWS_MANAGED = 'alias/aws/ebs';
 
-export function defaultEbsKeyEmulation(): AwsEmulation {
+export function defaultEbsKeyEmulation(): AwsBehaviorMiddleware {
   let kmsKeyId = AWS_MANAGED;
   return {
     name: 'default-volume-key',

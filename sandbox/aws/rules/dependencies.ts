@@ -2,7 +2,7 @@
  * Rejects the deletion of resources that are still in use.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html: DependencyViolation
  */
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 
@@ -50,7 +50,7 @@ const DELETIONS: Readonly<Record<string, Deletion>> = {
   },
 };
 
-export function dependencyViolationEmulation(world: SimulatedAccount): AwsEmulation {
+export function dependencyViolationEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'dependencies',
     actions: Object.keys(DELETIONS).map((action) => `ec2:${action}`),

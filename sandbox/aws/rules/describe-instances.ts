@@ -3,16 +3,16 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html
  */
 import { INSTANCE_STATE_CODES, type InstanceRecord } from '../ec2/instance-record.ts';
-import { correctInstanceDescription, instanceStateXml, isInstanceListed } from '../ec2/instance-view.ts';
+import { overlayTrackedInstanceState, instanceStateXml, isInstanceListed } from '../ec2/instance-view.ts';
 import {
   AwsError,
   parseDescribeFilters,
-  listParam,
+  parseListParameter,
   matchesPattern,
   setDescribeFilters,
   type AwsCall,
   type DescribeFilter,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems } from '../proxy/xml.ts';
@@ -33,12 +33,12 @@ const LIVE_ONLY_FILTERS = /^(vpc-id|subnet-id|private-ip-address|network-interfa
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
 const UNREACHABLE = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
 
-export function describeInstancesEmulation(world: SimulatedAccount): AwsEmulation {
+export function describeInstancesEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'describe-instances',
     actions: ['ec2:DescribeInstances', 'ec2:DescribeInstanceStatus'],
     async apply(call, next) {
-      for (const id of listParam(call.params, 'InstanceId')) requireInstance(world, id);
+      for (const id of parseListParameter(call.params, 'InstanceId')) requireInstance(world, id);
       const { own, living } = takeFilters(call);
       const all = call.params.get('IncludeAllInstances') === 'true';
       if (call.action === 'DescribeInstanceStatus') call.params.set('IncludeAllInstances', 'true');
@@ -68,7 +68,7 @@ export function describeInstancesEmulation(world: SimulatedAccount): AwsEmulatio
       const reservations = xmlItems(fields, 'reservationSet');
       for (const reservation of reservations) {
         const instances = xmlItems(reservation, 'instancesSet').filter((each) => wanted(each['instanceId']));
-        for (const instance of instances) correctInstanceDescription(world, instance);
+        for (const instance of instances) overlayTrackedInstanceState(world, instance);
         reservation['instancesSet'] = { item: instances };
       }
       const shown = reservations.filter((each) => xmlItems(each, 'instancesSet').length > 0);

@@ -2,10 +2,10 @@
  * Simulates IAM's eventual consistency: a role that was just removed from its instance profile still counts as in use.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_DeleteRole.html: DeleteConflict
  */
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 
-export function detachedIamRoleEmulation({ delays }: SimulatedAccount): AwsEmulation {
+export function detachedIamRoleEmulation({ delays }: SimulatedAccount): AwsBehaviorMiddleware {
   const until = new Map<string, number>();
   return {
     name: 'detached-roles',

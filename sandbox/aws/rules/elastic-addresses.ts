@@ -4,14 +4,14 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AssociateAddress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ReleaseAddress.html
  */
-import { freeElasticAddress } from '../ec2/addresses.ts';
+import { findUnusedElasticIp } from '../ec2/addresses.ts';
 import {
   AwsError,
   ec2Response,
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
@@ -22,7 +22,7 @@ type Handler = (world: SimulatedAccount, call: AwsCall, next: NextHandler) => Pr
 const HANDLERS: Readonly<Record<string, Handler>> = {
   AllocateAddress: async (world, call, next) => {
     call.params.set('Domain', 'vpc');
-    call.params.set('Address', await freeElasticAddress(world));
+    call.params.set('Address', await findUnusedElasticIp(world));
     return next(call);
   },
   AssociateAddress: associate,
@@ -38,7 +38,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function elasticIpEmulation(world: SimulatedAccount): AwsEmulation {
+export function elasticIpEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'elastic-addresses',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),

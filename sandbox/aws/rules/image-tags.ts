@@ -7,19 +7,19 @@ import {
   deleteParams,
   ec2Response,
   parseDescribeFilters,
-  listParam,
+  parseListParameter,
   matchesPattern,
-  structListParam,
+  parseStructListParameter,
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import { ec2ResourceKindOfId } from '../proxy/kinds.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, type XmlObject } from '../proxy/xml.ts';
 
-export function amiTagEmulation(world: SimulatedAccount): AwsEmulation {
+export function amiTagEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'image-tags',
     actions: ['ec2:CreateTags', 'ec2:DeleteTags', 'ec2:DescribeTags'],
@@ -29,7 +29,7 @@ export function amiTagEmulation(world: SimulatedAccount): AwsEmulation {
 }
 
 async function change(world: SimulatedAccount, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
-  const ids = listParam(call.params, 'ResourceId');
+  const ids = parseListParameter(call.params, 'ResourceId');
   const own = ids.filter((id) => /^(ami|snap)-/.test(id));
   if (own.length === 0) return next(call);
   const tagged = own.map((id) => {
@@ -38,7 +38,7 @@ async function change(world: SimulatedAccount, call: AwsCall, next: NextHandler)
     throw new AwsError(ec2ResourceKindOfId(id)?.notFound ?? 'InvalidID', `The ID '${id}' does not exist`);
   });
   for (const resource of tagged) {
-    for (const tag of structListParam(call.params, 'Tag')) {
+    for (const tag of parseStructListParameter(call.params, 'Tag')) {
       const key = tag.get('Key') ?? '';
       const value = tag.get('Value');
       if (call.action === 'CreateTags') resource.tags[key] = value ?? '';

@@ -17,10 +17,10 @@ import {
 import {
   AwsError,
   ec2Response,
-  structListParam,
+  parseStructListParameter,
   type AwsResponse,
   type AwsCall,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
@@ -38,7 +38,7 @@ const HANDLERS: Readonly<
   ModifyImageAttribute: modifyImageAttribute,
 };
 
-export function amiEmulation(world: SimulatedAccount): AwsEmulation {
+export function amiEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'images',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -79,7 +79,7 @@ async function createImage(world: SimulatedAccount, call: AwsCall): Promise<AwsR
 
 function registerImage(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const name = requireUnusedImageName(world, call);
-  const mapping = structListParam(call.params, 'BlockDeviceMapping').find((each) =>
+  const mapping = parseStructListParameter(call.params, 'BlockDeviceMapping').find((each) =>
     each.has('Ebs.SnapshotId'),
   );
   const snapshotId = mapping?.get('Ebs.SnapshotId') ?? '';
@@ -145,9 +145,9 @@ function modifyImageAttribute(world: SimulatedAccount, call: AwsCall): AwsRespon
     (params.get('Attribute') === 'imdsSupport' ? params.get('Value') : null);
   if (imds !== null) image.imdsSupport = imds;
   const permissions = new Set(image.launchPermissions);
-  for (const each of structListParam(params, 'LaunchPermission.Add'))
+  for (const each of parseStructListParameter(params, 'LaunchPermission.Add'))
     permissions.add(each.get('UserId') ?? '');
-  for (const each of structListParam(params, 'LaunchPermission.Remove'))
+  for (const each of parseStructListParameter(params, 'LaunchPermission.Remove'))
     permissions.delete(each.get('UserId') ?? '');
   image.launchPermissions = [...permissions];
   world.images.save();

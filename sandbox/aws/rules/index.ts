@@ -1,5 +1,5 @@
 /** Lists the AWS API proxy's rules (middleware), outermost first. Responses pass through them in reverse. */
-import type { AwsEmulation } from '../proxy/call.ts';
+import type { AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { clientTokenEmulation } from './client-tokens.ts';
 import { consoleOutputEmulation } from './console-output.ts';
@@ -28,7 +28,7 @@ import { subnetEmulation } from './subnets.ts';
 import { ebsVolumeEmulation } from './volumes.ts';
 import { vpcEndpointEmulation } from './vpc-endpoints.ts';
 
-export const createAwsEmulations = (world: SimulatedAccount): AwsEmulation[] => [
+export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorMiddleware[] => [
   apiThrottlingEmulation(world),
   stsEmulation(world),
   detachedIamRoleEmulation(world),

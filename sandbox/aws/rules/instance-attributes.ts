@@ -2,12 +2,12 @@
  * Keeps instance attributes in sync with their copies on the primary network interface and in the proxy's record.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyInstanceAttribute.html
  */
-import { AwsError, ec2Response, listParam, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, ec2Response, parseListParameter, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function instanceAttributeEmulation(world: SimulatedAccount): AwsEmulation {
+export function instanceAttributeEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'instance-attributes',
     actions: ['ec2:ModifyInstanceAttribute', 'ec2:DescribeInstanceAttribute'],
@@ -30,7 +30,7 @@ export function instanceAttributeEmulation(world: SimulatedAccount): AwsEmulatio
           'SourceDestCheck.Value': check,
         });
       }
-      const groups = listParam(params, 'GroupId');
+      const groups = parseListParameter(params, 'GroupId');
       if (groups.length > 0) {
         const ids = Object.fromEntries(groups.map((id, i) => [`SecurityGroupId.${i + 1}`, id]));
         const NetworkInterfaceId = record.interfaceId;

@@ -2,11 +2,11 @@
  * Simulates IAM's eventual consistency: RunInstances briefly rejects an instance profile that is new or just got its role.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_general.html#troubleshoot_general_eventual-consistency
  */
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild } from '../proxy/xml.ts';
 
-export function instanceProfileEmulation(world: SimulatedAccount): AwsEmulation {
+export function instanceProfileEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   const changedAt = new Map<string, number>();
   return {
     name: 'instance-profiles',

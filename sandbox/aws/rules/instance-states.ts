@@ -4,7 +4,13 @@
  */
 import type { InstanceRecord, InstanceState } from '../ec2/instance-record.ts';
 import { instanceStateXml } from '../ec2/instance-view.ts';
-import { AwsError, ec2Response, listParam, type AwsCall, type AwsEmulation } from '../proxy/call.ts';
+import {
+  AwsError,
+  ec2Response,
+  parseListParameter,
+  type AwsCall,
+  type AwsBehaviorMiddleware,
+} from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
@@ -50,13 +56,13 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
   },
 };
 
-export function instanceStateEmulation(world: SimulatedAccount): AwsEmulation {
+export function instanceStateEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'instance-states',
     actions: Object.keys(TRANSITIONS).map((action) => `ec2:${action}`),
     async apply(call) {
       const transition = TRANSITIONS[call.action]!;
-      const records = listParam(call.params, 'InstanceId').map((id) => requireInstance(world, id));
+      const records = parseListParameter(call.params, 'InstanceId').map((id) => requireInstance(world, id));
       if (records.length === 0)
         throw new AwsError('MissingParameter', 'The request must contain the parameter InstanceId');
       for (const record of records) await checkTransition(world, call, transition, record);

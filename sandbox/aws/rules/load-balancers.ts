@@ -6,18 +6,18 @@ import { SimulatedLoadBalancers } from '../ec2/balancers.ts';
 import {
   AwsError,
   isReadOnlyAction,
-  listParam,
-  structListParam,
+  parseListParameter,
+  parseStructListParameter,
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlTextOrEmpty, xmlChild } from '../proxy/xml.ts';
 import { missingInternetGatewayFailure } from './nat-gateways.ts';
 
-export function loadBalancerEmulation(world: SimulatedAccount): AwsEmulation {
+export function loadBalancerEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   const balancers = new SimulatedLoadBalancers(world, world.startBalancer);
   return {
     name: 'load-balancers',
@@ -77,7 +77,9 @@ async function change(
       .remove(params.get('LoadBalancerArn') ?? '')
       .catch((error: unknown) => console.error('Cannot remove a load balancer', error));
   if (action.endsWith('Targets')) {
-    const addresses = structListParam(params, 'Targets.member').map((target) => target.get('Id') ?? '');
+    const addresses = parseStructListParameter(params, 'Targets.member').map(
+      (target) => target.get('Id') ?? '',
+    );
     balancers.setTargets(params.get('TargetGroupArn') ?? '', addresses, action === 'RegisterTargets');
   }
   await balancers.sync();
@@ -91,7 +93,7 @@ async function create(
   next: NextHandler,
 ): Promise<AwsResponse> {
   const { params } = call;
-  const [subnetId = params.get('SubnetMappings.member.1.SubnetId') ?? ''] = listParam(
+  const [subnetId = params.get('SubnetMappings.member.1.SubnetId') ?? ''] = parseListParameter(
     params,
     'Subnets.member',
   );
@@ -104,7 +106,7 @@ async function create(
   await balancers.add(
     xmlItems(resultOf(call, answer), 'LoadBalancers')[0]!,
     subnetId,
-    listParam(params, 'SecurityGroups.member'),
+    parseListParameter(params, 'SecurityGroups.member'),
   );
   return answer;
 }

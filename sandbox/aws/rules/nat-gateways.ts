@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNatGateway.html
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
-import { autoAssignAddress, claimPrivateAddress } from '../ec2/addresses.ts';
+import { pickAutoAssignedPrivateIp, claimPrivateAddress } from '../ec2/addresses.ts';
 import type { NatRecord } from '../ec2/nat-gateways.ts';
 import {
   AwsError,
@@ -13,7 +13,7 @@ import {
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
@@ -21,7 +21,7 @@ import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 /** AWS shows a deleted gateway for about an hour. */
 const DELETED_SEEN_MS = 60 * 60_000;
 
-export function natGatewayEmulation(world: SimulatedAccount): AwsEmulation {
+export function natGatewayEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'nat-gateways',
     actions: ['ec2:CreateNatGateway', 'ec2:DeleteNatGateway', 'ec2:DescribeNatGateways'],
@@ -86,7 +86,7 @@ async function create(world: SimulatedAccount, call: AwsCall, next: NextHandler)
   const privateIp = await claimPrivateAddress(
     world,
     subnetId,
-    call.params.get('PrivateIpAddress') ?? (await autoAssignAddress(world, subnetId)),
+    call.params.get('PrivateIpAddress') ?? (await pickAutoAssignedPrivateIp(world, subnetId)),
   );
   const addresses = await world.read('DescribeAddresses', { 'AllocationId.1': allocationId });
   if (xmlText(xmlItems(addresses, 'addressesSet')[0], 'associationId') !== undefined) {

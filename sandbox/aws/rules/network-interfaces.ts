@@ -4,11 +4,11 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteNetworkInterface.html
  */
 import { claimPrivateAddress } from '../ec2/addresses.ts';
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
-export function networkInterfaceEmulation(world: SimulatedAccount): AwsEmulation {
+export function networkInterfaceEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'network-interfaces',
     actions: ['ec2:CreateNetworkInterface', 'ec2:DeleteNetworkInterface', 'ec2:DescribeNetworkInterfaces'],

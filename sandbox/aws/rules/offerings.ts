@@ -2,11 +2,11 @@
  * Hides the availability zones and instance types that the simulated account does not offer.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceTypeOfferings.html
  */
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
 
-export function instanceTypeOfferingEmulation({ profile, region }: SimulatedAccount): AwsEmulation {
+export function instanceTypeOfferingEmulation({ profile, region }: SimulatedAccount): AwsBehaviorMiddleware {
   const isClosed = (zone: string): boolean =>
     zone.startsWith(region) && profile.closedZones.includes(zone.at(-1) ?? '-');
   return {

@@ -2,7 +2,7 @@
  * Enforces the quotas on VPCs, Elastic IPs and routes. The RunInstances rule enforces the vCPU quota.
  * https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html
  */
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems } from '../proxy/xml.ts';
@@ -40,7 +40,7 @@ const COUNTED: Readonly<Record<string, Counted>> = {
   },
 };
 
-export function quotaEnforcementEmulation(world: SimulatedAccount): AwsEmulation {
+export function quotaEnforcementEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'quotas',
     actions: Object.keys(COUNTED).map((action) => `ec2:${action}`),

@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html#limits-api-requests
  */
-import { AwsError, isReadOnlyAction, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, isReadOnlyAction, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import { throttleError } from '../proxy/faults.ts';
 import { TokenBuckets, type TokenBucketLimits } from '../proxy/token-buckets.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
@@ -13,7 +13,9 @@ const READS: TokenBucketLimits = { capacity: 100, perSecond: 20 };
 const MUTATIONS: TokenBucketLimits = { capacity: 50, perSecond: 5 };
 const LAUNCHES: TokenBucketLimits = { capacity: 5, perSecond: 2 };
 
-export function apiThrottlingEmulation({ profile: { requestRates: rates } }: SimulatedAccount): AwsEmulation {
+export function apiThrottlingEmulation({
+  profile: { requestRates: rates },
+}: SimulatedAccount): AwsBehaviorMiddleware {
   const budgets = new TokenBuckets();
   return {
     name: 'request-rates',

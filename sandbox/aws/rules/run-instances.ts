@@ -2,27 +2,27 @@
  * Implements RunInstances: validates the request as AWS does, creates the emulator's record, then boots a machine.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
-import { claimPrivateAddress, freeElasticAddress } from '../ec2/addresses.ts';
+import { claimPrivateAddress, findUnusedElasticIp } from '../ec2/addresses.ts';
 import {
   AwsError,
   deleteParams,
   ec2Response,
-  listParam,
-  structListParam,
-  tagSpecification,
+  parseListParameter,
+  parseStructListParameter,
+  parseTagSpecification,
   type AwsCall,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import { ROOT_VOLUME_GIB, type StoredImage } from '../ec2/images.ts';
-import { correctInstanceDescription } from '../ec2/instance-view.ts';
+import { overlayTrackedInstanceState } from '../ec2/instance-view.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 /** EC2's limit on user data before base64: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
 const MAX_USER_DATA_BYTES = 16 * 1024;
 
-export function runInstancesEmulation(world: SimulatedAccount): AwsEmulation {
+export function runInstancesEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'run-instances',
     actions: ['ec2:RunInstances'],
@@ -85,7 +85,7 @@ async function launchOne(
   const { vCpus, disks } = await checkInstanceType(world, params, image);
   const encrypted = rootDevice(params, image);
   const wantsPublic = original.params.get('NetworkInterface.1.AssociatePublicIpAddress') === 'true';
-  const publicIp = wantsPublic ? await freeElasticAddress(world) : undefined;
+  const publicIp = wantsPublic ? await findUnusedElasticIp(world) : undefined;
   if (image.imdsSupport === 'v2.0') applyImds(params);
   const answer = await next({ ...original, params });
   const reservation = answer.document?.fields ?? {};
@@ -117,7 +117,7 @@ async function launchOne(
     ...(publicIp === undefined ? {} : { publicIp }),
   });
   await tagInterface(world, params, interfaceId);
-  correctInstanceDescription(world, instance!);
+  overlayTrackedInstanceState(world, instance!);
   return reservation;
 }
 
@@ -133,7 +133,7 @@ async function tagInterface(
   params: URLSearchParams,
   interfaceId: string,
 ): Promise<void> {
-  const tags = Object.entries(tagSpecification(params, 'network-interface'));
+  const tags = Object.entries(parseTagSpecification(params, 'network-interface'));
   if (tags.length === 0) return;
   const named = tags.flatMap(([key, value], i) => [
     [`Tag.${i + 1}.Key`, key] as const,
@@ -144,7 +144,7 @@ async function tagInterface(
 
 /** Fills in the defaults of the root volume's block device mapping. Returns whether the volume is encrypted. */
 function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
-  const mappings = structListParam(params, 'BlockDeviceMapping');
+  const mappings = parseStructListParameter(params, 'BlockDeviceMapping');
   if (!mappings.some((each) => each.get('DeviceName') === image.rootDeviceName)) {
     mappings.unshift(new Map([['DeviceName', image.rootDeviceName]]));
   }
@@ -196,7 +196,9 @@ async function placeInSubnet(world: SimulatedAccount, params: URLSearchParams): 
     params.delete(name);
     if (value !== null) params.set(nic + name, value);
   }
-  listParam(params, 'SecurityGroupId').forEach((id, i) => params.set(`${nic}SecurityGroupId.${i + 1}`, id));
+  parseListParameter(params, 'SecurityGroupId').forEach((id, i) =>
+    params.set(`${nic}SecurityGroupId.${i + 1}`, id),
+  );
   deleteParams(params, 'SecurityGroupId');
   params.delete(`${nic}AssociatePublicIpAddress`);
   const subnetId = params.get(`${nic}SubnetId`);

@@ -4,7 +4,7 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AuthorizeSecurityGroupIngress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RevokeSecurityGroupEgress.html
  */
-import type { AwsEmulation } from '../proxy/call.ts';
+import type { AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 
@@ -21,7 +21,7 @@ const SHARED_FIELDS = [
   'description',
 ];
 
-export function securityGroupEmulation(world: SimulatedAccount): AwsEmulation {
+export function securityGroupEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   const rulesOf = async (groupId: string): Promise<XmlObject[]> => {
     const ofGroup = { 'Filter.1.Name': 'group-id', 'Filter.1.Value.1': groupId };
     return xmlItems(await world.emulator.ec2('DescribeSecurityGroupRules', ofGroup), 'securityGroupRuleSet');

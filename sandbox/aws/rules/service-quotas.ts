@@ -2,7 +2,7 @@
  * Reports the account's quotas through the Service Quotas API.
  * https://docs.aws.amazon.com/servicequotas/2019-06-24/apireference/API_GetServiceQuota.html
  */
-import { AwsError, type AwsEmulation } from '../proxy/call.ts';
+import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 
@@ -13,7 +13,7 @@ const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-93826ACB': 'routes',
 };
 
-export function serviceQuotasApiEmulation({ quotas }: SimulatedAccount): AwsEmulation {
+export function serviceQuotasApiEmulation({ quotas }: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'service-quotas',
     actions: ['servicequotas:GetServiceQuota'],

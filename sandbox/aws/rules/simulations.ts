@@ -9,11 +9,11 @@ import type { ConditionKeys } from '../iam/permission.ts';
 import type { PolicyDecision } from '../iam/policy.ts';
 import {
   AwsError,
-  listParam,
+  parseListParameter,
   matchesPattern,
-  structListParam,
+  parseStructListParameter,
   type CallerIdentity,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText } from '../proxy/xml.ts';
@@ -24,15 +24,18 @@ const DECISIONS: Readonly<Record<PolicyDecision, string>> = {
   'not allowed': 'implicitDeny',
 };
 
-export function iamPolicySimulatorEmulation(world: SimulatedAccount, access: Authorizer): AwsEmulation {
+export function iamPolicySimulatorEmulation(
+  world: SimulatedAccount,
+  access: Authorizer,
+): AwsBehaviorMiddleware {
   return {
     name: 'simulations',
     actions: ['iam:SimulatePrincipalPolicy'],
     async apply({ id, action: name, params }) {
       const identity = await principal(world, params.get('PolicySourceArn') ?? '');
       const context = contextOf(params);
-      const resources = listParam(params, 'ResourceArns.member');
-      const results = listParam(params, 'ActionNames.member').flatMap((action) =>
+      const resources = parseListParameter(params, 'ResourceArns.member');
+      const results = parseListParameter(params, 'ActionNames.member').flatMap((action) =>
         (resources.length === 0 ? ['*'] : resources).map(async (resource) => ({
           EvalActionName: action,
           EvalResourceName: resource,
@@ -77,7 +80,7 @@ async function principal({ accountId, emulator }: SimulatedAccount, arn: string)
 
 const contextOf = (params: URLSearchParams): ConditionKeys =>
   Object.fromEntries(
-    structListParam(params, 'ContextEntries.member').map((entry) => {
+    parseStructListParameter(params, 'ContextEntries.member').map((entry) => {
       const values = [...entry]
         .filter(([key]) => key.startsWith('ContextKeyValues.'))
         .map(([, each]) => each);

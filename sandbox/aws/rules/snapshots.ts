@@ -5,7 +5,13 @@
  */
 import { newSnapshot } from '../ec2/new-image.ts';
 import { describeSnapshots, snapshotXml } from '../ec2/snapshot-view.ts';
-import { AwsError, ec2Response, type AwsResponse, type AwsCall, type AwsEmulation } from '../proxy/call.ts';
+import {
+  AwsError,
+  ec2Response,
+  type AwsResponse,
+  type AwsCall,
+  type AwsBehaviorMiddleware,
+} from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
 
@@ -17,7 +23,7 @@ const HANDLERS: Readonly<
   DescribeSnapshots: describeSnapshots,
 };
 
-export function ebsSnapshotEmulation(world: SimulatedAccount): AwsEmulation {
+export function ebsSnapshotEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'snapshots',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),

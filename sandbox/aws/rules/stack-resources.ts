@@ -8,7 +8,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { Route53 } from '@aws-sdk/client-route-53';
 import { S3, type PublicAccessBlockConfiguration, type VersioningConfiguration } from '@aws-sdk/client-s3';
 
-export interface StackConnection {
+export interface CloudFormationClientConfig {
   readonly region: string;
   readonly endpoint: string;
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
@@ -21,7 +21,10 @@ export interface CreatedStackResource {
 }
 
 type Properties = Readonly<Record<string, unknown>>;
-type Create = (properties: Properties, connection: StackConnection) => Promise<CreatedStackResource>;
+type Create = (
+  properties: Properties,
+  connection: CloudFormationClientConfig,
+) => Promise<CreatedStackResource>;
 
 async function using<C extends { destroy(): void }, T>(
   client: C,
@@ -34,9 +37,9 @@ async function using<C extends { destroy(): void }, T>(
   }
 }
 
-const s3At = (connection: StackConnection): S3 => new S3({ ...connection, forcePathStyle: true });
+const s3At = (connection: CloudFormationClientConfig): S3 => new S3({ ...connection, forcePathStyle: true });
 
-export const STACK_RESOURCES: Readonly<Record<string, Create>> = {
+export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> = {
   // The sandbox's buckets have the default encryption that the template asks for.
   'AWS::S3::Bucket': (properties, connection) =>
     using(s3At(connection), async (s3) => {

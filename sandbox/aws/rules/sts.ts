@@ -3,11 +3,11 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
-import type { AwsResponse, AwsCall, AwsEmulation } from '../proxy/call.ts';
+import type { AwsResponse, AwsCall, AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText, type XmlObject } from '../proxy/xml.ts';
 
-export function stsEmulation(world: SimulatedAccount): AwsEmulation {
+export function stsEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'identities',
     actions: ['sts:GetCallerIdentity', 'sts:AssumeRole'],

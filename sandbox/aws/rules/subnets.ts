@@ -2,11 +2,11 @@
  * Removes a subnet's route table association when the subnet is deleted.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSubnet.html
  */
-import type { AwsEmulation } from '../proxy/call.ts';
+import type { AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
 
-export function subnetEmulation(world: SimulatedAccount): AwsEmulation {
+export function subnetEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'subnets',
     actions: ['ec2:DeleteSubnet'],

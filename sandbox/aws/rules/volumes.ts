@@ -9,7 +9,7 @@ import {
   type AwsResponse,
   type AwsCall,
   type NextHandler,
-  type AwsEmulation,
+  type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
@@ -76,7 +76,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function ebsVolumeEmulation(world: SimulatedAccount): AwsEmulation {
+export function ebsVolumeEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   const busy: Busy = new Map();
   return {
     name: 'volumes',

@@ -136,7 +136,7 @@ function operation(
 }
 
 /** Condition keys of a list request. */
-export function listConditionKeys(query: URLSearchParams): Record<string, string> {
+export function conditionKeysOfS3ListRequest(query: URLSearchParams): Record<string, string> {
   const context: Record<string, string> = {};
   for (const name of ['prefix', 'delimiter', 'max-keys']) {
     const value = query.get(name);
@@ -148,7 +148,7 @@ export function listConditionKeys(query: URLSearchParams): Record<string, string
 }
 
 /** Returns the permissions for a DeleteObjects request: one delete permission per object. */
-export function deleteObjectsPermissions(operation: S3Operation, body: Buffer): S3Operation['needs'] {
+export function permissionsForDeleteObjects(operation: S3Operation, body: Buffer): S3Operation['needs'] {
   const { Object: objects } = parseXml(body.toString()).fields;
   const list = (Array.isArray(objects) ? objects : [objects]) as Array<{ Key?: string; VersionId?: string }>;
   return list.map(({ Key = '', VersionId }) => ({

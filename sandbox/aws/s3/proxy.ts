@@ -7,7 +7,12 @@ import type { Faults } from '../proxy/faults.ts';
 import type { Identities } from '../iam/identity.ts';
 import { readMessageBody, type RequestState } from '../proxy/forwarding.ts';
 import { errorCodeOf } from '../proxy/errors.ts';
-import { deleteObjectsPermissions, listConditionKeys, s3Operation, type S3Operation } from './operations.ts';
+import {
+  permissionsForDeleteObjects,
+  conditionKeysOfS3ListRequest,
+  s3Operation,
+  type S3Operation,
+} from './operations.ts';
 import type { S3Server } from './server.ts';
 import { bucketSettingName, type BucketSettings } from './settings.ts';
 import { UNSIGNED_PAYLOAD, type ParsedSignature } from '../iam/signature.ts';
@@ -45,8 +50,8 @@ export async function handleS3Request(
   state.fault = effects[0]?.kind;
   let body: IncomingMessage | Buffer = request;
   if (operation.name === 'DeleteObjects') body = await readMessageBody(request);
-  const needs = Buffer.isBuffer(body) ? deleteObjectsPermissions(operation, body) : operation.needs;
-  await parts.access.require('s3', identity, needs, listConditionKeys(query));
+  const needs = Buffer.isBuffer(body) ? permissionsForDeleteObjects(operation, body) : operation.needs;
+  await parts.access.require('s3', identity, needs, conditionKeysOfS3ListRequest(query));
   await requireKey(parts, identity, operation, claim);
   const result = await runWithFaults({
     service: 's3',

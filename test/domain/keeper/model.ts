@@ -4,7 +4,7 @@
  */
 import type { Fence } from '../../../domain/lock/fence.ts';
 import {
-  fenceOf,
+  fencingTokenOf,
   isLockHeld,
   holdsLock,
   isServiceLockRevoked,
@@ -231,7 +231,7 @@ function decisionStep(
     .filter((request) => holdsLock(store, request))
     .map((request) => {
       const holder = store.holders.find(({ operation }) => operation === request.operation);
-      return { to: all.indexOf(request), fence: fenceOf(store, holder?.turn) };
+      return { to: all.indexOf(request), fence: fencingTokenOf(store, holder?.turn) };
     });
   const isNew = (one: World['grants'][number]) => !world.grants.some(({ to }) => to === one.to);
   const grants = [...world.grants, ...granted.filter(isNew)];

@@ -2,7 +2,7 @@
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
-import { fenceReader, createLeaseCheck } from '../../../activities/cloud/fences.ts';
+import { createFencingTokenReader, createZoneLockCheck } from '../../../activities/cloud/fences.ts';
 import { asActivity } from '../../../activities/runtime/failures.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
@@ -17,7 +17,7 @@ import {
 const [codePath = '', log = ''] = process.argv.slice(2);
 const context = loadContext();
 const { s3 } = createAwsClients({ ...context.aws, requestTimeoutMs: workerSettings.requestTimeoutMs });
-const readFence = fenceReader(s3, context.store.bucket);
+const readFence = createFencingTokenReader(s3, context.store.bucket);
 
 interface MutationInput {
   readonly lease: Fence;
@@ -41,7 +41,7 @@ async function retryNetworkErrors(check: () => Promise<void>): Promise<void> {
  * file records the order of the mutations across all workers.
  */
 const toyMutation = asActivity('act', async ({ lease: fence, acts, everyMs }: MutationInput) => {
-  const mustHold = createLeaseCheck(readFence, fence);
+  const mustHold = createZoneLockCheck(readFence, fence);
   for (let n = 0; n < acts; n++) {
     await retryNetworkErrors(() => mustHold('run the toy mutation'));
     const { number, operation } = fence;

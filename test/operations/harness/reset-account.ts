@@ -4,7 +4,7 @@ import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import { createActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
 import { withAws } from '../../../connections/aws.ts';
-import { listManifests } from '../../../clients/zones/manifests.ts';
+import { listZoneManifests } from '../../../clients/zones/manifests.ts';
 import type { Laboratory } from './laboratory.ts';
 import { runPhase } from './run.ts';
 import { clearImages, prepareDestroy } from './scenarios.ts';
@@ -14,7 +14,7 @@ export async function resetAccount(lab: Laboratory): Promise<void> {
   await lab.front.clearFaults();
   await terminateAll(lab);
   const { bucket } = lab.context.store;
-  const manifests = await withAws(lab.context, (aws) => listManifests(aws, bucket));
+  const manifests = await withAws(lab.context, (aws) => listZoneManifests(aws, bucket));
   const remaining = manifests.filter(({ state }) => state !== 'destroyed');
   const ends = remaining.map(({ zone }) => prepareDestroy(lab, zone, `restore-${zone}-${Date.now()}`));
   await runPhase(lab, await Promise.all(ends), []);

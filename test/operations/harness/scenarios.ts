@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
 import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { listImages, removeImage } from '../../../clients/images/catalog.ts';
-import { readManifest } from '../../../clients/zones/manifests.ts';
+import { readZoneManifest } from '../../../clients/zones/manifests.ts';
 import { readZoneSpec } from '../../../clients/zones/read-spec.ts';
 import type { OperationType } from '../../../domain/operations.ts';
-import { destroyHash } from '../../../domain/zone/operations/destroy.ts';
+import { hashOfDestroyPlan } from '../../../domain/zone/operations/destroy.ts';
 import { planZone } from '../../../domain/zone/operations/create.ts';
 import { zoneFactsSchema } from '../../../domain/zone/layout/facts.ts';
 import { zoneName } from '../../../domain/zone/spec/zone-names.ts';
@@ -86,7 +86,7 @@ export async function destroyZone(lab: Laboratory, run: string): Promise<Start> 
 /** @param zone name of any zone that has a manifest */
 export async function prepareDestroy({ context }: Laboratory, zone: string, run: string): Promise<Start> {
   const { bucket } = context.store;
-  const manifest = await withAws(context, (aws) => readManifest(aws, bucket, zone));
+  const manifest = await withAws(context, (aws) => readZoneManifest(aws, bucket, zone));
   if (manifest === undefined) throw new Error(`Cannot destroy zone "${zone}": it has no manifest`);
   return {
     type: 'DestroyZone',
@@ -95,7 +95,7 @@ export async function prepareDestroy({ context }: Laboratory, zone: string, run:
     input: {
       actor: 'harness',
       onFailure: 'roll-back',
-      approvedPlan: destroyHash(manifest),
+      approvedPlan: hashOfDestroyPlan(manifest),
       environment: manifest.environment,
       zone,
       bucket,

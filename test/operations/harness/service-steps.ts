@@ -5,7 +5,7 @@ import { withAws } from '../../../connections/aws.ts';
 import { planApply } from '../../../domain/services/plan/apply.ts';
 import { planRoll, rollOptionsSchema } from '../../../domain/services/plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../../domain/services/spec/service.ts';
-import { servicesText, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
+import { serializeServicesSpec, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import type { Laboratory } from './laboratory.ts';
 import { startOn, type StartOnZone, type ZoneStep } from './zone-start.ts';
 
@@ -89,7 +89,7 @@ async function apply(
   await withAws(lab.context, (aws) => uploadServicesSpec(aws, bucket, services));
   return startOn(state, run, verb, {
     bucket,
-    services: servicesText(services).digest,
+    services: serializeServicesSpec(services).digest,
     options: OPTIONS,
     prune: true,
     approvedPlan: hash,

@@ -1,7 +1,7 @@
 /** Wrappers that tests put around a Temporal worker's activities. */
 import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
-import { cachedLeaseChecks, fenceReader } from '../../../activities/cloud/fences.ts';
-import { handlerActivities } from '../../../activities/runtime/handler-activities.ts';
+import { createZoneLockCheckCache, createFencingTokenReader } from '../../../activities/cloud/fences.ts';
+import { createActivitiesForResourceKind } from '../../../activities/runtime/handler-activities.ts';
 import { vpcHandler } from '../../../activities/network/vpc-handlers.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
 import { workerSettings, type AnyActivities } from '../../../workers/host.ts';
@@ -13,9 +13,12 @@ export type Wrap = (activities: AnyActivities, context: ZonewrightContext) => An
 const blind: Wrap = (activities, context) => {
   const clients = createAwsClients({ ...context.aws, requestTimeoutMs: workerSettings.requestTimeoutMs });
   const seesNothing = { ...vpcHandler(clients), describe: () => Promise.resolve([]) };
-  const readFence = fenceReader(clients.s3, context.store.bucket);
+  const readFence = createFencingTokenReader(clients.s3, context.store.bucket);
   const broken: AnyActivities = {
-    ...handlerActivities('vpc', seesNothing, { ...workerSettings, permits: cachedLeaseChecks(readFence) }),
+    ...createActivitiesForResourceKind('vpc', seesNothing, {
+      ...workerSettings,
+      permits: createZoneLockCheckCache(readFence),
+    }),
     sweep: () => Promise.resolve({ left: [], againAfterMs: 1 }),
   };
   return mapActivities(activities, (name, run) => broken[name] ?? run);

@@ -1,6 +1,6 @@
 /** The ways in which `test/zone/disturbed.test.ts` disturbs operations on an existing zone. */
 import assert from 'node:assert/strict';
-import { updateZoneRetention } from '../../../clients/etcd/backups.ts';
+import { updateZoneBackupRetention } from '../../../clients/etcd/backups.ts';
 import { withRetentionRules } from '../../../domain/etcd/retention-record.ts';
 import { bringSandboxUp } from '../../../sandbox/up.ts';
 import { sharedZone, ZONE } from '../../zone/shared-zone.ts';
@@ -41,7 +41,9 @@ export class DisturbedZone {
     await sharedZone();
     const lab = await openLaboratory();
     // Keep all backups, so that no run depends on the backups that earlier runs left.
-    await updateZoneRetention(lab.context, ZONE, (record) => withRetentionRules(record, { last: 1_000 }));
+    await updateZoneBackupRetention(lab.context, ZONE, (record) =>
+      withRetentionRules(record, { last: 1_000 }),
+    );
     return new DisturbedZone(lab);
   }
 

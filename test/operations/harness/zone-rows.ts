@@ -8,10 +8,14 @@ import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { planMigration } from '../../../domain/zone/operations/migrate.ts';
 import { planJoin, type JoiningRole } from '../../../domain/zone/operations/join.ts';
-import { machineSelector } from '../../../domain/zone/layout/machine-names.ts';
+import { selectorForMachineResources } from '../../../domain/zone/layout/machine-names.ts';
 import { planLabels } from '../../../domain/zone/operations/label.ts';
 import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
-import { zoneOverview, selectEntries, resourceRefsByStep } from '../../../domain/zone/state/manifest.ts';
+import {
+  zoneOverview,
+  selectManifestEntries,
+  resourceRefsByStep,
+} from '../../../domain/zone/state/manifest.ts';
 import { requireEnvironmentHostedZoneId, planPromotion } from '../../../domain/zone/operations/promote.ts';
 import { planMachineRemoval } from '../../../domain/zone/operations/remove.ts';
 import { planMachineReplacement } from '../../../domain/zone/operations/replace.ts';
@@ -51,7 +55,7 @@ const remove = (machine: string): ZoneStep => ({
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
-    const entries = selectEntries(manifest, machineSelector(machine));
+    const entries = selectManifestEntries(manifest, selectorForMachineResources(machine));
     const instanceId = resourceRefsByStep(entries).get(instanceStep(machine))?.id;
     const request = { machine, instanceId, force: false, last: false };
     const { hash } = planMachineRemoval(zoneOverview(manifest), entries, request);

@@ -1,6 +1,6 @@
 /** Helpers that start operations on an existing zone. */
 import { withAws } from '../../../connections/aws.ts';
-import { readManifest } from '../../../clients/zones/manifests.ts';
+import { readZoneManifest } from '../../../clients/zones/manifests.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { Laboratory } from './laboratory.ts';
@@ -17,7 +17,7 @@ export interface ZoneStep {
 }
 
 export async function manifestOf({ context }: Laboratory, zone: string): Promise<ZoneManifest> {
-  const manifest = await withAws(context, (aws) => readManifest(aws, context.store.bucket, zone));
+  const manifest = await withAws(context, (aws) => readZoneManifest(aws, context.store.bucket, zone));
   if (manifest === undefined) throw new Error(`Cannot use zone "${zone}": it has no manifest`);
   return manifest;
 }

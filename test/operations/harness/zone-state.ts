@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
 import { listObjects, readDocument } from '../../../connections/zone-store.ts';
-import { readManifest } from '../../../clients/zones/manifests.ts';
+import { readZoneManifest } from '../../../clients/zones/manifests.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/state/record.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../../system/machines.ts';
 import { until } from '../../system/until.ts';
@@ -151,7 +151,7 @@ async function members(director: Machine): Promise<string[]> {
 }
 
 async function manifestEntries({ context }: Laboratory, zone: string): Promise<string[]> {
-  const manifest = await withAws(context, (aws) => readManifest(aws, context.store.bucket, zone));
+  const manifest = await withAws(context, (aws) => readZoneManifest(aws, context.store.bucket, zone));
   return [
     `manifest: ${manifest?.state}`,
     ...(manifest?.made ?? []).map(({ step, kind }) => `manifest: ${kind} ${step}`),

@@ -2,10 +2,10 @@
 import { CreateVolumeCommand, DeleteVolumeCommand, DescribeVolumesCommand } from '@aws-sdk/client-ec2';
 import type { z } from 'zod';
 import { ignoreNotFound } from '../../../activities/cloud/aws/errors.ts';
-import type { Clients } from '../../../activities/cloud/aws/clients.ts';
+import type { WorkerAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import {
   toFoundResource,
-  requiredField,
+  requireAwsResponseField,
   toLeftoverResource,
   ownerTagFilters,
   sweepScopeFilters,
@@ -18,7 +18,7 @@ import type { volume } from './volume.ts';
 type Plan = z.output<typeof volume.plan>;
 type Ref = z.output<typeof volume.ref>;
 
-export const volumeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
+export const volumeHandler = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal: abortSignal }) {
     const command = new DescribeVolumesCommand({ Filters: ownerTagFilters(owner) });
     const { Volumes = [] } = await ec2.send(command, { abortSignal });
@@ -26,7 +26,7 @@ export const volumeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pl
       toFoundResource(
         owner,
         Tags,
-        { id: requiredField(VolumeId, 'VolumeId') },
+        { id: requireAwsResponseField(VolumeId, 'VolumeId') },
         {
           size: [Size, plan.sizeGiB],
           'availability zone': [AvailabilityZone, plan.availabilityZone],
@@ -42,7 +42,7 @@ export const volumeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pl
       ClientToken: token,
       TagSpecifications: tagSpecificationsFor(tags, 'volume'),
     });
-    return { id: requiredField((await ec2.send(command, { abortSignal })).VolumeId, 'VolumeId') };
+    return { id: requireAwsResponseField((await ec2.send(command, { abortSignal })).VolumeId, 'VolumeId') };
   },
 
   async remove({ id }, _plan, { signal: abortSignal }) {
@@ -53,7 +53,7 @@ export const volumeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pl
     const command = new DescribeVolumesCommand({ Filters: sweepScopeFilters(scope) });
     const { Volumes = [] } = await ec2.send(command, { abortSignal });
     return Volumes.map(({ VolumeId, Tags }) =>
-      toLeftoverResource({ id: requiredField(VolumeId, 'VolumeId') }, tagsOf(Tags)),
+      toLeftoverResource({ id: requireAwsResponseField(VolumeId, 'VolumeId') }, tagsOf(Tags)),
     );
   },
 });

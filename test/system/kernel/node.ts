@@ -5,7 +5,11 @@ import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { probePodMutations } from '../../../activities/node/probe-pod-mutations.ts';
-import { machineKeys, phaseReportSchema, type PhaseReport } from '../../../domain/machine-config.ts';
+import {
+  zoneStoreKeysOfMachine,
+  joinPhaseReportSchema,
+  type JoinPhaseReport,
+} from '../../../domain/machine-config.ts';
 import { inActivity } from '../../activities/run-handler.ts';
 import type { Director } from '../../agents/director-fixture.ts';
 import { nodeFacts, profileIds, signRequests } from '../../agents/machine-fixture.ts';
@@ -19,11 +23,11 @@ export type ZoneNode = ReturnType<typeof observeNode>;
 
 /** @param podTimeoutSeconds how long to wait for a pod */
 export function observeNode({ store }: SimulatedVpc, director: Director, podTimeoutSeconds: number) {
-  const keys = machineKeys(USER_ID);
+  const keys = zoneStoreKeysOfMachine(USER_ID);
   const pki = (file: string): string => director.at(`/etc/kubernetes/pki/${file}`);
 
-  const report = async (): Promise<PhaseReport> =>
-    phaseReportSchema.parse(JSON.parse(await store.get(keys.phase)));
+  const report = async (): Promise<JoinPhaseReport> =>
+    joinPhaseReportSchema.parse(JSON.parse(await store.get(keys.phase)));
 
   /** Signs the machine's CSRs as the PKI worker does. Fails unless the machine is waiting for certificates. */
   async function sign(lifetimeDays?: number): Promise<void> {

@@ -10,7 +10,7 @@ import { parse } from 'yaml';
 import { createSigningRequest } from '../../../agents/host/key-pairs.ts';
 import {
   machineCertificatesSchema,
-  machineKeys,
+  zoneStoreKeysOfMachine,
   parseMachineConfig,
 } from '../../../domain/machine-config.ts';
 import { certificateProfiles } from '../../../domain/machines/certificates.ts';
@@ -69,7 +69,7 @@ async function boot(instanceId: string): Promise<HollowNode> {
   };
   const [sts, s3] = [new STSClient(clientConfig), new S3Client({ ...clientConfig, forcePathStyle: true })];
   const { UserId = '' } = await sts.send(new GetCallerIdentityCommand({}));
-  const keys = machineKeys(UserId, config.storePrefix);
+  const keys = zoneStoreKeysOfMachine(UserId, config.storePrefix);
   const facts = { domain, role, slot, instanceId, privateIp, serviceCidr: cluster.serviceCidr };
   for (const { id } of certificateProfiles({ ...facts, ...monitoringSetting(config) }))
     await s3.send(
