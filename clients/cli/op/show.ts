@@ -110,11 +110,8 @@ async function showOpen({ client }: TemporalSession, output: Output, operation: 
 async function showEnded(session: TemporalSession, output: Output, operation: OperationSummary) {
   const { explainOperation, queryFinalProgress } = await import('../../operations/explain.ts');
   const { tryReadOperationRecord } = await import('../../operations/history.ts');
-  const {
-    answeredQuestionLines: answeredQuestionLines,
-    formatOperationResult,
-    formatStartedBy,
-  } = await import('../../terminal/explanation.ts');
+  const { answeredQuestionLines, formatOperationResult, formatStartedBy } =
+    await import('../../terminal/explanation.ts');
   const { id, runId } = operation;
   const [progress, { explanation, result }] = await Promise.all([
     queryFinalProgress(session.client, id, runId),
