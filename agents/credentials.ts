@@ -52,7 +52,7 @@ await runUntilStopped(async (signal) => {
     const due = await Promise.all([roundOf('credentials', credentials), roundOf('secrets', secrets)]);
     return Math.min(...due.map((at = Infinity) => at));
   };
-  const rounds = runReconcileLoop({ trigger: trigger, signal, everyMs: INTERVAL_MS }, round);
+  const rounds = runReconcileLoop({ trigger, signal, everyMs: INTERVAL_MS }, round);
   await Promise.all([pods.follow(signal), rounds]).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });

@@ -19,7 +19,7 @@ export const runPublicCertificateAgent = (options: CertificateAgentOptions): Pro
     const certificates = new PublicCertificates(options, session, lease);
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, [SERVICES_PREFIX, HTTPS_PREFIX], trigger.fire);
-    await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+    await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
       certificates.round(),
     );
   });

@@ -61,7 +61,7 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
       const lease = await grantAndKeepAliveEtcdLease(session, DISCOVERY_LEASE_TTL_SECONDS);
       const keys = new RegistrationKeys(options, session, lease);
       try {
-        await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+        await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
           keys.round(pods),
         );
       } finally {

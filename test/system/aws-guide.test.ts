@@ -148,6 +148,6 @@ test('the commands of docs/aws.md lead from an empty account to a service that a
   assert.match(outputOf('curl '), /^Hello from /);
   assert.equal(outputOf('kubectl get nodes').match(/ Ready /g)?.length, 2);
   assert.match(outputOf('journalctl'), /kubelet/);
-  assert.match(await shell('zonewright aws setup --yes'), /has all that zonewright needs/);
+  assert.match(await shell('zonewright aws setup --yes'), /Account \d+ is already set up/);
   await shell('zonewright zone destroy zone01 --yes');
 });
