@@ -88,7 +88,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   operations: {
     method:
-      'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. AWS calls include those of the machines. The control plane is the CLI and the Temporal workers.',
+      'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. The count of AWS calls includes those that the machines make. "Control plane" here means the CLI and the Temporal workers, not the Kubernetes control plane.',
     tables: [
       rowPerGroup('operation', same('BakeAmi', 'CreateZone', 'NodeJoin', 'NodeRemove', 'DestroyZone'), {
         time: 'command',
