@@ -63,7 +63,7 @@ test("a custom network.cidr fits 500 workers, and must not overlap another zone'
     workers: [{ ...pool, count: 500 }],
     kubernetes: { ...zoneSpec().kubernetes, podCidr: '10.64.0.0/15' },
   };
-  assert.throws(() => zoneSpec(large), /at most 129 workers/);
+  assert.throws(() => zoneSpec(large), /at most 129 worker nodes/);
   const { machines } = planOf({ ...large, network: { cidr: '10.20.0.0/21' } });
   assert.equal(new Set(machines.map(({ privateIp }) => privateIp)).size, 502);
   const spec = zoneSpec({ zone: 4, network: { cidr: '172.16.0.0/20' } });

@@ -127,11 +127,9 @@ export const publicEndpoint = z.strictObject({
     description:
       'The service is published as <name>.<domain>, where the domain is "https.domain" of the zone file, or else the zone\'s own.',
   }),
-  type: discovery
-    .optional()
-    .meta({
-      description: 'Has no effect: HAProxy routers always send traffic to the instances that are serving.',
-    }),
+  type: discovery.optional().meta({
+    description: 'Has no effect: HAProxy routers always send traffic to the instances that are serving.',
+  }),
   port: port.meta({
     description: 'The container port to route to. With scheme "tcp", borders listen on the same port.',
   }),
