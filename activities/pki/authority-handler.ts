@@ -6,6 +6,7 @@ import {
   SERVICES_AUTHORITY,
   type AuthorityId,
 } from '../../domain/pki/authorities.ts';
+import { SECRETS_ENCRYPTION_KEY } from '../../domain/pki/secrets-encryption.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { caObjectNames, encryptionContextOf, readStoredCa, sealedKeySchema } from './authority-store.ts';
@@ -123,10 +124,10 @@ function profileOf({ profile, zone }: Plan) {
   const known: readonly string[] = [...AUTHORITY_IDS, SERVICES_AUTHORITY];
   const isAuthority = (id: string): id is AuthorityId => known.includes(id);
   if (isAuthority(profile)) return authorityProfile(profile, zone);
-  if (profile === SERVICE_ACCOUNT_KEY.id)
-    return { ...authorityProfile('kubernetes', zone), commonName: SERVICE_ACCOUNT_KEY.id };
+  const keys: readonly string[] = [SERVICE_ACCOUNT_KEY.id, SECRETS_ENCRYPTION_KEY.id];
+  if (keys.includes(profile)) return { ...authorityProfile('kubernetes', zone), commonName: profile };
   throw new ZonewrightError(
     'CloudRefused',
-    `Cannot create CA "${profile}": expected one of ${[...known, SERVICE_ACCOUNT_KEY.id].join(', ')}`,
+    `Cannot create CA "${profile}": expected one of ${[...known, ...keys].join(', ')}`,
   );
 }
