@@ -3,6 +3,7 @@ import { environmentOperations } from './operations/environment.ts';
 import { etcdOperations } from './operations/etcd.ts';
 import { imageOperations } from './operations/image.ts';
 import { nodeOperations } from './operations/node.ts';
+import { objectOperations } from './operations/objects.ts';
 import type { OperationInput } from './operations/definition.ts';
 import { servicesOperations } from './operations/services.ts';
 import { zoneOperations } from './operations/zone.ts';
@@ -14,6 +15,7 @@ export const operations = {
   ...nodeOperations,
   ...servicesOperations,
   ...etcdOperations,
+  ...objectOperations,
   ...environmentOperations,
 } as const;
 

@@ -1,0 +1,38 @@
+import { z } from 'zod';
+import { HOUR } from '../durations.ts';
+import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
+
+export const namespaceNameSchema = z
+  .string()
+  .regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/, 'the name of a namespace, e.g. "shop"');
+
+/** The input fields that say which objects are restored, and how. */
+export const objectRestoreFields = {
+  backup: z.string().regex(/^[^/]+$/, 'the name of a backup'),
+  /** The zone that the backup was taken of (default: `zone`). It need not exist any more. */
+  sourceZone: z
+    .string()
+    .regex(/^[^/]+$/, 'the name of a zone')
+    .optional(),
+  /** The only namespace to restore (default: all namespaces, and the cluster-scoped objects). */
+  namespace: namespaceNameSchema.optional(),
+  /** Leaves out or disarms the objects that could change the source zone's cloud resources or take its traffic. */
+  isolated: z.boolean().optional(),
+};
+
+export const objectOperations = {
+  RestoreObjects: {
+    summary: 'Restore Kubernetes objects from a proven backup into a running zone',
+    conflicts: 'zone',
+    again: 'refused',
+    // A scheduled drill starts it as a child operation.
+    startedBy: ['person', 'schedule'],
+    approval: true,
+    onFailure: 'keep',
+    input: zoneOperationInput.extend({
+      ...objectRestoreFields,
+      /** The time limit of each long step: planning, the safety backup, and writing the objects. */
+      limitMs: timeLimitMsSchema.default(2 * HOUR),
+    }),
+  },
+} as const satisfies Record<string, OperationDefinition>;
