@@ -1,14 +1,52 @@
 /** Temporal schedules that start operations: how commands show them, and their copies in the zone store. */
 import { z } from 'zod';
-import { MINUTE } from './durations.ts';
+import { InvalidCron, parseCron, shortestCronGapMs } from './cron.ts';
+import { formatDuration, MINUTE } from './durations.ts';
 import { TASK_QUEUES } from './queues.ts';
 
+/** When a schedule runs: at an interval, or by a cron expression. */
+export interface Cadence {
+  /** The interval. With `cron`, the shortest gap between two runs. */
+  readonly everyMs: number;
+  readonly cron?: string | undefined;
+  /** The IANA time zone of `cron`. */
+  readonly timeZone?: string | undefined;
+}
+
+/** @throws {InvalidCron} */
+export const cronCadence = (cron: string, timeZone = 'UTC'): Cadence => ({
+  everyMs: shortestCronGapMs(parseCron(cron)),
+  cron: cron.trim().split(/\s+/).join(' '),
+  timeZone,
+});
+
+/** Returns what was expected, if a schedule cannot use this cron expression. */
+export function cronProblem(cron: string): string | undefined {
+  try {
+    const { everyMs } = cronCadence(cron);
+    if (everyMs >= MIN_SCHEDULE_INTERVAL_MS) return undefined;
+    return `a cron expression whose runs are at least ${MIN_SCHEDULE_INTERVAL_MS / MINUTE} minutes apart, not ${everyMs / MINUTE}`;
+  } catch (error) {
+    if (error instanceof InvalidCron) return error.message;
+    throw error;
+  }
+}
+
+export const EXPECTED_TIME_ZONE = '"UTC" or an IANA time zone, e.g. "Europe/Berlin"';
+
+/** Copies only the cadence of a schedule. An interval has no `cron` key, so its plan hashes stay those of 0.2.0. */
+export const pickCadence = ({ everyMs, cron, timeZone = 'UTC' }: Cadence): Cadence =>
+  cron === undefined ? { everyMs } : { everyMs, cron, timeZone };
+
+/** Formats a cadence: `every 1 h 0 min`, or `at "30 2 * * *" (Europe/Berlin)`. */
+export const cadenceText = ({ everyMs, cron, timeZone = 'UTC' }: Cadence): string =>
+  cron === undefined ? `every ${formatDuration(everyMs)}` : `at "${cron}" (${timeZone})`;
+
 /** A schedule as commands show it. */
-export interface ScheduleSummary {
+export interface ScheduleSummary extends Cadence {
   readonly id: string;
   readonly type: string;
   readonly zone: string;
-  readonly everyMs: number;
   readonly paused: boolean;
   readonly note: string;
   readonly next: string | null;
@@ -37,6 +75,9 @@ export const storedScheduleSchema = z.object({
   /** The zone, or the environment's name if the operation has no zone. */
   zone: z.string().min(1),
   everyMs: z.number().int().positive(),
+  /** Release 0.2.0 ignores these two, and would recreate the schedule with the interval `everyMs`. */
+  cron: z.string().optional(),
+  timeZone: z.string().optional(),
   input: z.record(z.string(), z.unknown()),
   summary: z.string().default(''),
   paused: z.boolean().default(false),
@@ -48,7 +89,11 @@ export type StoredSchedule = z.output<typeof storedScheduleSchema>;
 interface DescribedSchedule {
   readonly scheduleId: string;
   readonly memo?: Readonly<Record<string, unknown>> | undefined;
-  readonly spec: { readonly intervals?: readonly { readonly every: number }[] | undefined };
+  readonly spec: {
+    readonly intervals?: readonly { readonly every: number }[] | undefined;
+    readonly calendars?: readonly { readonly comment?: string | undefined }[] | undefined;
+    readonly timezone?: string | undefined;
+  };
   readonly action: {
     readonly workflowType: string;
     readonly args?: readonly unknown[] | undefined;
@@ -65,12 +110,27 @@ export function storedSchedule({ scheduleId, memo, spec, action, state }: Descri
     id: scheduleId,
     type: action.workflowType,
     zone,
-    everyMs: spec.intervals?.[0]?.every ?? everyMs,
+    ...describedCadence(spec, everyMs),
     summary: action.staticSummary ?? '',
     paused: state.paused,
     note: state.note ?? '',
     input: (action.args?.[0] ?? {}) as StoredSchedule['input'],
   };
+}
+
+/** Temporal describes a cron schedule as a calendar, so the calendar's comment keeps the expression. */
+function describedCadence(spec: DescribedSchedule['spec'], everyMsAtCreation: number): Cadence {
+  const cron = spec.calendars?.[0]?.comment;
+  if (cron && cronProblem(cron) === undefined) return cronCadence(cron, spec.timezone || 'UTC');
+  return { everyMs: spec.intervals?.[0]?.every ?? everyMsAtCreation };
+}
+
+function temporalSpec({ everyMs, cron, timeZone = 'UTC' }: Cadence) {
+  if (cron === undefined) return { intervals: [{ every: everyMs }] };
+  // Lists of numbers leave Temporal's cron dialect nothing to interpret differently.
+  const { minute, hour, dayOfMonth, month, dayOfWeek } = parseCron(cron);
+  const fields = [minute, hour, dayOfMonth, month, dayOfWeek].map((values) => values.join(','));
+  return { cronExpressions: [`${fields.join(' ')} # ${cron}`], timezone: timeZone };
 }
 
 export const SCHEDULES_FOLDER = 'schedules/';
@@ -100,7 +160,7 @@ export const scheduleOptions = (kept: StoredSchedule) => {
   const memo = { zonewright: { type, zone, everyMs } };
   return {
     scheduleId: id,
-    spec: { intervals: [{ every: everyMs }] },
+    spec: temporalSpec(kept),
     action: {
       type: 'startWorkflow' as const,
       workflowType: type,

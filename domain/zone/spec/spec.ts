@@ -4,6 +4,7 @@ import { cidrsOverlap, parseCidr } from '../../network/cidr.ts';
 import { REFINE_EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
 import { REGION_PATTERN } from '../../aws/partitions.ts';
 import { aclSchema } from './acl.ts';
+import { backupsSchema } from './backups.ts';
 import {
   AVAILABILITY_ZONE_COUNT,
   MAX_ENVIRONMENTS,
@@ -206,6 +207,7 @@ const fields = z.strictObject({
   workers: workerPoolsSchema,
   hosts: externalHostsSectionSchema,
   selfReplace: autoReplaceSettingsSchema,
+  backups: backupsSchema,
   dns,
   https: httpsSchema,
   signIn: signInSchema,

@@ -1,0 +1,91 @@
+/** The `backups` section of the zone file. */
+import { z } from 'zod';
+import { isTimeZone } from '../../cron.ts';
+import { DAY, HOUR, MINUTE } from '../../durations.ts';
+import {
+  cronCadence,
+  cronProblem,
+  EXPECTED_TIME_ZONE,
+  MIN_SCHEDULE_INTERVAL_MS,
+  type Cadence,
+} from '../../schedules.ts';
+import { wholeNumber } from './fields.ts';
+
+const UNIT_MS: Readonly<Record<string, number>> = { m: MINUTE, h: HOUR, d: DAY };
+
+/** Converts `30m`, `6h` or `1d` to milliseconds, and anything else to NaN. */
+function intervalMs(text: string): number {
+  const [, count, unit = ''] = /^(\d{1,4})([mhd])$/.exec(text) ?? [];
+  return Number(count) * (UNIT_MS[unit] ?? NaN);
+}
+
+const INTERVAL = 'an interval of at least 10 minutes, e.g. "30m", "6h" or "1d"';
+
+/** The keys that say when a schedule runs. Refine the object that has them with `checkCadence`. */
+export const cadenceFields = {
+  every: z
+    .string({ error: INTERVAL })
+    .refine((text) => intervalMs(text) >= MIN_SCHEDULE_INTERVAL_MS, { error: INTERVAL })
+    .optional()
+    .meta({ description: 'Interval between runs, e.g. "30m", "6h" or "1d". At least 10 minutes.' }),
+  cron: z
+    .string({ error: 'a cron expression in quotes, e.g. "30 2 * * *"' })
+    .superRefine((text, context) => {
+      const message = cronProblem(text);
+      if (message !== undefined) context.addIssue({ code: 'custom', message });
+    })
+    .optional()
+    .meta({
+      description:
+        'Five-field cron expression, e.g. "30 2 * * *", instead of "every". Its runs must be at least 10 minutes apart.',
+    }),
+  timeZone: z
+    .string({ error: EXPECTED_TIME_ZONE })
+    .refine(isTimeZone, { error: EXPECTED_TIME_ZONE })
+    .optional()
+    .meta({ description: 'IANA time zone of "cron", e.g. "Europe/Berlin". Default: "UTC".' }),
+};
+export type CadenceSpec = z.output<z.ZodObject<typeof cadenceFields>>;
+
+export function checkCadence({ every, cron, timeZone }: CadenceSpec, context: z.RefinementCtx): void {
+  if ((every === undefined) === (cron === undefined))
+    context.addIssue({ code: 'custom', message: 'exactly one of "every" and "cron"' });
+  else if (timeZone !== undefined && cron === undefined)
+    context.addIssue({
+      code: 'custom',
+      path: ['timeZone'],
+      message: 'no value, or "cron" instead of "every"',
+    });
+}
+
+export const cadenceOf = ({ every = '', cron, timeZone }: CadenceSpec): Cadence =>
+  cron === undefined ? { everyMs: intervalMs(every) } : cronCadence(cron, timeZone);
+
+const keepCount = (description: string) => wholeNumber(0, 10_000).optional().meta({ description });
+
+const keep = z
+  .strictObject({
+    last: keepCount('Number of most recent backups to keep. Default: 3.'),
+    hourly: keepCount('Number of hours whose latest backup is kept. Default: 24.'),
+    daily: keepCount('Number of days (UTC) whose latest backup is kept. Default: 7.'),
+    weekly: keepCount('Number of weeks whose latest backup is kept. Default: 4.'),
+    monthly: keepCount('Number of months whose latest backup is kept. Default: 0.'),
+  })
+  .optional()
+  .meta({
+    description:
+      'Retention rules. Periods without a backup do not count. A rule that is not listed keeps the value that "etcd backup --keep-…" gave it, or its default.',
+  });
+
+export const backupsSchema = z
+  .strictObject({
+    ...cadenceFields,
+    keep,
+  })
+  .superRefine(checkCadence)
+  .optional()
+  .meta({
+    description:
+      'Scheduled etcd backups. Set exactly one of "every" and "cron". Default: no scheduled backups.',
+  });
+export type BackupsSpec = NonNullable<z.output<typeof backupsSchema>>;
