@@ -8,6 +8,8 @@ import { initialResourceMutations, storedResourceMutations } from './zone/initia
 import { drainMutations } from './node/drain-mutations.ts';
 import { probePodMutations } from './node/probe-pod-mutations.ts';
 import { restoreMutations } from './etcd/restore-mutations.ts';
+import { etcdUpkeepMutations } from './etcd/upkeep-mutations.ts';
+import { etcdUpkeepQueries } from './etcd/upkeep-queries.ts';
 import { serviceMutations } from './service/service-mutations.ts';
 import { etcdAccessLookup } from './cloud/etcd/client.ts';
 import type { ZoneLockCheckFactory } from './cloud/fences.ts';
@@ -103,6 +105,7 @@ export const createZoneMutations = ({
   ...clusterResourceMutations(kubernetes),
   ...etcdHealthMutations(etcd),
   ...etcdMemberMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
+  ...etcdUpkeepMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
   ...initialResourceMutations(kubernetes),
   ...drainMutations({ kubernetes, discovery }),
   ...probePodMutations(kubernetes),
@@ -121,6 +124,7 @@ export function createZoneQueries({
   const healthChecks = {
     ...discoveryQueries(discovery),
     ...etcdMemberQueries(etcdAccessLookup({ kubernetes: etcd, discovery })),
+    ...etcdUpkeepQueries(etcdAccessLookup({ kubernetes: etcd, discovery })),
     ...controlPlaneQueries(kubernetes),
   };
   return {

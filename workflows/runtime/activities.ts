@@ -17,6 +17,7 @@ import { withTaskQueue } from './queues.ts';
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
 const MUTATING_WAITS = [
   'cluster.released',
+  'etcd.defragment',
   'etcd.health',
   'etcd.prove',
   'etcd.restored',

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InterceptingCall, status, type Interceptor } from '@grpc/grpc-js';
-import { Etcd3, type ITxnRequest } from 'etcd3';
+import { Etcd3, type IAlarmRequest, type ITxnRequest } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import type { EtcdCluster } from '../../../domain/etcd/clusters.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
@@ -205,7 +205,8 @@ const mutationInterceptor =
   (options, nextCall) => {
     const call = nextCall(options);
     return new InterceptingCall(call, {
-      sendMessage: (message: ITxnRequest, next) => {
+      sendMessage: (message: ITxnRequest & IAlarmRequest, next) => {
+        if (method === 'alarm' && message.action === 'Get') return next(message);
         if (method === 'txn' && onlyReads(message)) return next(message);
         assertMayMutate(`etcd's ${method}`).then(
           () => next(message),

@@ -45,7 +45,17 @@ const CHANGES: readonly Change[] = [
     ],
     removed: names('etcd.members service.healthy service.projected service.running service.unrouted'),
   },
-  { release: '0.3.0', added: ['cluster.bootstrap', 'resources.apply', 'resources.ready'] },
+  {
+    release: '0.3.0',
+    added: [
+      'cluster.bootstrap',
+      'etcd.defragment',
+      'etcd.disarm',
+      'etcd.usage',
+      'resources.apply',
+      'resources.ready',
+    ],
+  },
 ];
 
 /** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */
