@@ -41,6 +41,7 @@ import { healthQueries } from './zone/health-queries.ts';
 import { kubernetesObjectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from './node/control-plane-queries.ts';
 import { nodeQueries } from './node/node-queries.ts';
+import { userObjectQueries } from './objects/user-object-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
 import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withRetryOnServiceChanges } from './service/watch-changes.ts';
@@ -133,6 +134,7 @@ export function createZoneQueries({
     ...healthQueries(kubernetes, healthChecks),
     ...kubernetesObjectQueries(kubernetes),
     ...nodeQueries(kubernetes),
+    ...userObjectQueries(kubernetes),
     ...serviceQueries({ kubernetes, discovery, gateSecret }),
   };
 }

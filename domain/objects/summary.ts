@@ -30,6 +30,13 @@ export interface UserObjects extends ObjectList {
   readonly kinds: Readonly<Record<string, number>>;
 }
 
+/** Lists the first names, as many as fit into `maxLength` characters, so that a payload stays small. */
+export function objectListOf(names: readonly string[], maxLength = 1_000): ObjectList {
+  let length = 0;
+  const end = names.findIndex((name, at) => (length += name.length + 3) > maxLength && at > 0);
+  return { count: names.length, first: end < 0 ? names : names.slice(0, end) };
+}
+
 /** Formats a list as `ConfigMap shop/prices, Secret shop/db and 3 more`. */
 export const objectListText = ({ count, first }: ObjectList, separator = ', '): string =>
   `${first.join(separator)}${count > first.length ? ` and ${count - first.length} more` : ''}`;

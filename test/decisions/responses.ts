@@ -5,6 +5,7 @@ import { RESOURCE_KINDS_LISTABLE_BY_TAG, planAdoption } from '../../domain/zone/
 import { assertZoneWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
+import { objectResponses } from './object-responses.ts';
 import { planResponses } from './plan-responses.ts';
 import { serviceResponses } from './service-responses.ts';
 import type { World } from './world.ts';
@@ -24,6 +25,7 @@ const NO_PODS = {
 export const defaultResponses: Responses = {
   ...zoneStore,
   ...backupResponses,
+  ...objectResponses,
   ...planResponses,
   ...serviceResponses,
   'records.complete': () => [],

@@ -52,6 +52,7 @@ const CHANGES: readonly Change[] = [
       'etcd.defragment',
       'etcd.disarm',
       'etcd.usage',
+      'objects.ofUsers',
       'resources.apply',
       'resources.ready',
     ],

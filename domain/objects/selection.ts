@@ -1,0 +1,115 @@
+/** Tells the objects that users created from those that Kubernetes, a controller or zonewright creates. */
+import { SERVICE_LABEL } from '../discovery/values.ts';
+import { kindOf, listAt, managersOf, nameOf, valueAt, type ClusterObject } from './object.ts';
+
+/** Kinds that describe a cluster's machines or its passing state. They are never read or restored. */
+export const TRANSIENT_KINDS: ReadonlySet<string> = new Set([
+  'CSINode',
+  'CSIStorageCapacity',
+  'CertificateSigningRequest',
+  'Event',
+  'IPAddress',
+  'Lease',
+  'LeaseCandidate',
+  'Node',
+  'PodCertificateRequest',
+  'ResourceSlice',
+  'ServiceCIDR',
+  'StorageVersion',
+  'VolumeAttachment',
+]);
+
+/** What the rules need to know about the other objects of the same cluster. */
+export interface ClusterFacts {
+  readonly terminatingNamespaces: ReadonlySet<string>;
+  /** The service accounts in kube-system that the controller manager creates for its controllers. */
+  readonly controllerAccounts: ReadonlySet<string>;
+}
+
+/** The kinds that `clusterFactsOf` needs. */
+export const FACT_KINDS: readonly string[] = ['Namespace', 'ClusterRoleBinding'];
+
+export const clusterFactsOf = (objects: readonly ClusterObject[]): ClusterFacts => ({
+  terminatingNamespaces: new Set(
+    objects
+      .filter(({ kind, metadata }) => kind === 'Namespace' && metadata.deletionTimestamp !== undefined)
+      .map(({ metadata }) => metadata.name),
+  ),
+  controllerAccounts: new Set(
+    objects.flatMap(({ metadata }) => /^system:controller:(.+)$/.exec(metadata.name)?.[1] ?? []),
+  ),
+});
+
+/** Says why an object is not worth restoring, or returns `undefined` if it is. */
+export function whyNotRestorable(object: ClusterObject, facts: ClusterFacts): string | undefined {
+  const { deletionTimestamp, namespace = '' } = object.metadata;
+  if (deletionTimestamp !== undefined || facts.terminatingNamespaces.has(namespace))
+    return 'they were being deleted';
+  if (isCreatedByZonewright(object)) return 'zonewright manages them';
+  if (isRecreatedByController(object)) return 'their controller creates them again';
+  if (isCreatedByKubernetes(object, facts)) return 'Kubernetes creates them itself';
+  return hasFinished(object) ? 'they had finished, and would run again' : undefined;
+}
+
+/** The objects of zonewright that have neither its label nor its name. */
+const ZONEWRIGHT_OBJECTS: ReadonlySet<string> = new Set([
+  'ConfigMap kube-system/coredns',
+  'DaemonSet kube-system/coredns',
+  'Service kube-system/kube-dns',
+  'ServiceAccount kube-system/coredns',
+]);
+
+/** True for the objects of services, the bootstrap objects, and what operations create for their own use. */
+export function isCreatedByZonewright(object: ClusterObject): boolean {
+  const { name, labels = {} } = object.metadata;
+  return (
+    labels['app.kubernetes.io/managed-by'] === 'zonewright' ||
+    (object.kind === 'Pod' && (SERVICE_LABEL in labels || labels['app'] === 'zonewright-check')) ||
+    (object.kind === 'ResourceQuota' && name === 'zonewright-no-claims') ||
+    /^zonewright:|\.zonewright\.dev$/.test(name) ||
+    ZONEWRIGHT_OBJECTS.has(nameOf(object))
+  );
+}
+
+/** True for an object of the zone file's `resources`, which zonewright writes under its own field manager. */
+export const isFromZoneFile = (object: ClusterObject): boolean => managersOf(object).includes('zonewright');
+
+function isRecreatedByController(object: ClusterObject): boolean {
+  const controller = object.metadata.ownerReferences?.find((owner) => owner.controller);
+  // A StatefulSet would create its claim again too, but not bind it to the same volume.
+  return (
+    controller !== undefined && (kindOf(object) !== 'PersistentVolumeClaim' || controller.kind === 'Pod')
+  );
+}
+
+const KUBERNETES_MANAGER =
+  /^(kube-(apiserver|controller-manager|scheduler)|kubelet|api-priority-and-fairness-.*)$/;
+
+function isCreatedByKubernetes(object: ClusterObject, { controllerAccounts }: ClusterFacts): boolean {
+  const { name, namespace, labels = {} } = object.metadata;
+  const kind = kindOf(object);
+  const managers = managersOf(object);
+  if (kind === 'PersistentVolume' || kind === 'PersistentVolumeClaim') return false;
+  if (kind === 'ServiceAccount' && managers.length === 0)
+    return name === 'default' || (namespace === 'kube-system' && controllerAccounts.has(name));
+  return (
+    (managers.length > 0 && managers.every((manager) => KUBERNETES_MANAGER.test(manager))) ||
+    'kubernetes.io/bootstrapping' in labels ||
+    'kube-aggregator.kubernetes.io/automanaged' in labels ||
+    (kind === 'ConfigMap' && name === 'kube-root-ca.crt') ||
+    nameOf(object) === 'Service default/kubernetes'
+  );
+}
+
+function hasFinished(object: ClusterObject): boolean {
+  if (kindOf(object) === 'Pod')
+    return ['Succeeded', 'Failed'].includes(valueAt(object, 'status', 'phase') as string);
+  return (
+    kindOf(object) === 'Job' &&
+    listAt(object, 'status', 'conditions').some(
+      ({ type, status }) =>
+        status === 'True' &&
+        ['Complete', 'Failed', 'SuccessCriteriaMet', 'FailureTarget'].includes(type as string),
+    )
+  );
+}
