@@ -1,5 +1,7 @@
 import type { Client } from '@temporalio/client';
 import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
+import { recoverySetMutations } from './etcd/recovery-set-mutations.ts';
+import { backupKeyMutations } from './pki/backup-key-mutations.ts';
 import { retentionMutations } from './etcd/retention-mutations.ts';
 import { bakeMutations } from './image/bake-mutations.ts';
 import type { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
@@ -149,11 +151,13 @@ export const createTemporalActivities = (
   );
 
 /** Creates the activities for Temporal workers that are allowed to read CA keys. */
-export const createPkiActivities = (clients: WorkerAwsClients, settings: HandlerSettings & StoreSettings) =>
-  createActivitiesForResourceKinds(createPkiHandlers(clients, settings), {
-    ...settings,
-    permits: createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket)),
-  });
+export const createPkiActivities = (clients: WorkerAwsClients, settings: HandlerSettings & StoreSettings) => {
+  const permits = createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket));
+  return {
+    ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
+    ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
+  };
+};
 
 /** Signatures of the read-only activities. Workflows import this with `import type`. */
 export type QueryActivities = ReturnType<typeof createAwsQueries> &
@@ -163,6 +167,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
 export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof createZoneMutations> &
   ReturnType<typeof etcdReconcileMutations> &
+  ReturnType<typeof backupKeyMutations> &
   ReturnType<typeof cleanUpMutations> &
   ReturnType<typeof adoptionMutations> &
   ReturnType<typeof scheduleMutations>;
@@ -174,6 +179,7 @@ const createMutations = (
   settings: ActivitySettings,
 ) => ({
   ...resourceUpdateMutations(handlers),
+  ...recoverySetMutations(clients),
   ...retentionMutations(clients),
   ...bakeMutations(clients),
   ...environmentMutations(clients),

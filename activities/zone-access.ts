@@ -23,4 +23,11 @@ export interface BackupAccess {
    */
   readonly s3: S3Client;
   readonly scratch: ScratchEtcdSettings;
+  /** What is needed to run an API server on a backup. Without it, backups get no canary Secret. */
+  readonly apiServer?: {
+    /** The kube-apiserver binary. */
+    readonly path: string;
+    /** Returns a delivered encryption key as an EncryptionConfiguration, or `undefined` if this border has none. */
+    readonly readKey: (keyId: string) => Promise<string | undefined>;
+  };
 }

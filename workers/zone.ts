@@ -20,8 +20,10 @@ import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitor
 import { ZONE_WORKER_SETTINGS } from '../domain/machines/zone-worker.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, readAgentSettings } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
+import { BACKUP_KEY_SEALED_FOR } from '../domain/etcd/recovery-set.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { RESOURCE_SECRETS_ID } from '../domain/zone/kubernetes/resource-secrets.ts';
+import { backupKeyReader } from './backup-keys.ts';
 import { MetricGateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
 import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
@@ -55,6 +57,10 @@ const scratch = {
   etcd: '/usr/local/bin/etcd',
   etcdutl: '/usr/local/bin/etcdutl',
 };
+const apiServer = {
+  path: '/usr/local/bin/kube-apiserver',
+  readKey: backupKeyReader(() => openMachineStore(config), pair(BACKUP_KEY_SEALED_FOR).keyFile),
+};
 const gateSecrets = new MetricGateSecrets(() => openMachineStore(config));
 const resourceSecrets = new MetricGateSecrets(() => openMachineStore(config), RESOURCE_SECRETS_ID);
 const access = {
@@ -65,7 +71,7 @@ const access = {
     caFile: caFile('discovery'),
     ...pair('discovery-operator'),
   },
-  backups: { s3, scratch },
+  backups: { s3, scratch, apiServer },
   gateSecret: (name: string) => gateSecrets.read(name),
   resourceSecrets: (digest: string) => resourceSecrets.read(digest),
 };

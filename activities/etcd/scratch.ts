@@ -49,11 +49,15 @@ async function removeAbandoned(folder: string): Promise<void> {
   }
 }
 
-/** Kills the etcd that uses this directory, in case it survived the death of its parent process. */
+const SERVERS = ['kube-apiserver', 'etcd'] as const;
+
+/** Kills the servers that use this directory, in case they survived the death of their parent process. */
 async function killAbandoned(workDir: string): Promise<void> {
-  const pid = Number(await readFile(join(workDir, 'etcd.pid'), 'utf8').catch(() => '0'));
-  const command = pid > 0 ? await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '') : '';
-  if (command.includes(`${workDir}/`)) process.kill(pid, 'SIGKILL');
+  for (const server of SERVERS) {
+    const pid = Number(await readFile(join(workDir, `${server}.pid`), 'utf8').catch(() => '0'));
+    const command = pid > 0 ? await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '') : '';
+    if (command.includes(`${workDir}/`)) process.kill(pid, 'SIGKILL');
+  }
 }
 
 /** Returns the start time of a process in clock ticks, or an empty string if there is no such process. */
@@ -73,11 +77,13 @@ export async function requireDiskSpace(folder: string, bytes: number): Promise<v
   );
 }
 
+export const scratchEtcdSocket = (workDir: string): string => `${workDir}/client.sock`;
+
 /**
  * Restores a snapshot, starts an etcd on it, runs `body`, and stops the etcd.
  *
  * @param workDir directory provided by `withScratchFolder`
- * @throws {SnapshotRejected} if etcdutl rejects the snapshot or etcd does not start on it
+ * @throws {SnapshotRejected} if etcdutl rejects the snapshot or etcd exits on it
  */
 export async function withRestoredEtcd<T>(
   tools: ScratchEtcdSettings,
@@ -91,7 +97,7 @@ export async function withRestoredEtcd<T>(
   const member = ['--name=proof', `--data-dir=${workDir}/data`, `--initial-cluster=proof=${peer}`];
   const advertised = `--initial-advertise-peer-urls=${peer}`;
   await restore(tools.etcdutl, ['snapshot', 'restore', snapshot, ...member, advertised], signal);
-  const socket = `${workDir}/client.sock`;
+  const socket = scratchEtcdSocket(workDir);
   const etcd = new Program(tools.etcd, [
     ...member,
     advertised,
@@ -103,7 +109,7 @@ export async function withRestoredEtcd<T>(
     '--log-level=error',
   ]);
   try {
-    await writeFile(join(workDir, 'etcd.pid'), String(etcd.pid));
+    await etcd.register(workDir, 'etcd');
     const client = await connectWhenReady(etcd, socket, timeoutMs, signal);
     try {
       const found = await body(client);
@@ -131,13 +137,18 @@ async function restore(etcdutl: string, args: readonly string[], signal: AbortSi
     signal.throwIfAborted();
     if (code === 0) return;
     program.throwIfInterrupted();
-    const errorLine = program.lastErrorLine();
-    if (/no space left/i.test(errorLine))
-      throw new ZonewrightError('GateFailed', `Cannot restore: ${errorLine}`);
-    throw new SnapshotRejected(`etcdutl rejected the snapshot: ${errorLine}`);
+    throw failureOf(program, 'etcdutl rejected the snapshot');
   } finally {
     signal.removeEventListener('abort', stop);
   }
+}
+
+/** Blames the snapshot for a program's failure, unless the machine ran out of disk space or memory. */
+function failureOf(program: Program, what: string): Error {
+  const line = program.lastErrorLine();
+  return /no space left|disk quota exceeded|cannot allocate memory|out of memory/i.test(line)
+    ? new ZonewrightError('GateFailed', `Cannot restore: ${line}`)
+    : new SnapshotRejected(`${what}: ${line}`);
 }
 
 async function connectWhenReady(
@@ -151,8 +162,10 @@ async function connectWhenReady(
   while (Date.now() < deadline) {
     signal.throwIfAborted();
     etcd.throwIfInterrupted();
-    if (etcd.hasEnded)
-      throw new SnapshotRejected(`etcd failed to start from the snapshot: ${etcd.lastErrorLine()}`);
+    if (etcd.hasEnded) {
+      await etcd.ended;
+      throw failureOf(etcd, 'etcd failed to start from the snapshot');
+    }
     // Use a new client for each try: after three failures, a client backs off for five seconds.
     const client = connectEtcdSocket(socket);
     try {
@@ -166,8 +179,9 @@ async function connectWhenReady(
       await sleep(100, undefined, { signal });
     }
   }
-  throw new SnapshotRejected(
-    `the restored etcd did not respond within ${Math.round(timeoutMs / 1000)} s: ${problem}`,
+  throw new ZonewrightError(
+    'GateFailed',
+    `Cannot restore: the scratch etcd did not respond within ${Math.round(timeoutMs / 1000)} s: ${problem}`,
   );
 }
 
@@ -175,17 +189,20 @@ async function connectWhenReady(
 const EXTERNAL_SIGNALS = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP'];
 
 /** A child process that is killed when this process exits. Keeps the tail of its output. */
-class Program {
+export class Program {
   readonly #child: ChildProcess;
   readonly #path: string;
   #output = '';
   /** Resolves to the exit code, or to 1 if the process was killed by a signal. */
   readonly ended: Promise<number>;
 
-  constructor(path: string, args: readonly string[]) {
+  constructor(path: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
     this.#path = path;
     const command = ['--pdeathsig', 'KILL', path, ...args];
-    this.#child = spawn('setpriv', command, { stdio: ['ignore', 'pipe', 'pipe'] });
+    this.#child = spawn('setpriv', command, {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { ...process.env, ...env },
+    });
     const keep = (text: Buffer) => (this.#output = (this.#output + text.toString()).slice(-4_000));
     this.#child.stdout?.on('data', keep);
     this.#child.stderr?.on('data', keep);
@@ -193,8 +210,11 @@ class Program {
     this.ended.catch(() => undefined);
   }
 
-  get pid(): number | undefined {
-    return this.#child.pid;
+  /** Records the process id for `killAbandoned`, and has the kernel kill this process first if memory runs out. */
+  async register(workDir: string, server: (typeof SERVERS)[number]): Promise<void> {
+    await writeFile(join(workDir, `${server}.pid`), String(this.#child.pid));
+    // The process may have exited already.
+    await writeFile(`/proc/${this.#child.pid}/oom_score_adj`, '1000').catch(() => undefined);
   }
 
   get hasEnded(): boolean {

@@ -2,8 +2,10 @@
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { ZonewrightError } from '../../domain/errors.ts';
 import {
   backupKeys,
   backupFolderOfKey,
@@ -13,7 +15,9 @@ import {
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
+import type { BackupAccess } from '../zone-access.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
+import { requireDiskSpace, withScratchFolder } from './scratch.ts';
 
 /** Reads the metadata record of an etcd snapshot. Returns `undefined` if the record does not exist. */
 export async function readSnapshotRecord(
@@ -25,9 +29,46 @@ export async function readSnapshotRecord(
   return object && parseStoredJsonText(snapshotRecordSchema, object.text, `"${name.bucket}/${name.key}"`);
 }
 
+/** A snapshot object in the zone store, with its expected size and checksum. */
+export type StoredSnapshot = Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256'>;
+
+export interface DownloadedSnapshot {
+  /** A scratch directory, which contains `file`. */
+  readonly workDir: string;
+  readonly file: string;
+  /** What was downloaded; `undefined` if the version does not exist. */
+  readonly object: Pick<StoredSnapshot, 'bytes' | 'sha256'> | undefined;
+}
+
+/** Disk space reserved for etcd's write-ahead log, which is allocated in 64 MB files. */
+const WAL_BYTES = 128 * 1024 * 1024;
+
+/**
+ * Downloads a snapshot into a scratch directory, runs `body`, and deletes the directory.
+ *
+ * @throws {ZonewrightError} `GateFailed` before the download, if the disk has no room for the file and its restored copy
+ */
+export const withDownloadedSnapshot = <T>(
+  { s3, scratch }: BackupAccess,
+  bucket: string,
+  record: StoredSnapshot,
+  signal: AbortSignal,
+  body: (downloaded: DownloadedSnapshot) => Promise<T>,
+): Promise<T> =>
+  withScratchFolder(scratch, async (workDir) => {
+    // Check only now, because the directories of killed processes have just been deleted.
+    await requireDiskSpace(scratch.folder, 2 * record.bytes + WAL_BYTES);
+    const file = join(workDir, 'snapshot.db');
+    return body({ workDir, file, object: await downloadSnapshot(s3, { bucket, record, file }, signal) });
+  }).catch((error: unknown) => {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    const message = `Cannot restore into "${scratch.folder}": the disk is full`;
+    throw new ZonewrightError('GateFailed', message, { cause: error });
+  });
+
 interface Fetch {
   readonly bucket: string;
-  readonly record: SnapshotRecord;
+  readonly record: StoredSnapshot;
   readonly file: string;
 }
 

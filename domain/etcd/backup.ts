@@ -4,6 +4,7 @@
  *     zones/<zone>/backups/<backup>/backup.json              the claim: source zone and actor; written first
  *     zones/<zone>/backups/<backup>/<attempt>/snapshot.db    the snapshot, with etcd's checksum trailer
  *     zones/<zone>/backups/<backup>/snapshot.json            the successful attempt, and the source's state at that time
+ *     zones/<zone>/backups/<backup>/recovery.json            the recovery set: see `recovery-set.ts`
  *     zones/<zone>/backups/<backup>/proofs/<proof>.json      the result of a restore into a scratch etcd
  *     zones/<zone>/backups/retention.json                    retention rules and pins
  *
@@ -32,6 +33,7 @@ export const backupKeys = (folder: string) =>
     claim: `${folder}backup.json`,
     snapshot: (attempt: string) => `${folder}${attempt}/snapshot.db`,
     record: `${folder}snapshot.json`,
+    recoverySet: `${folder}recovery.json`,
     proofs: `${folder}proofs/`,
     proof: (proof: string) => `${folder}proofs/${proof}.json`,
   }) as const;

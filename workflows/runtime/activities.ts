@@ -16,6 +16,7 @@ import { withTaskQueue } from './queues.ts';
 
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
 const MUTATING_WAITS = [
+  'backup.deliverKey',
   'cluster.released',
   'etcd.defragment',
   'etcd.health',
@@ -27,6 +28,9 @@ const MUTATING_WAITS = [
   'service.grow',
   'zone.wiped',
 ] as const satisfies readonly (keyof MutationActivities)[];
+
+/** Mutations that open sealed keys, and so run on the `pki` task queue. */
+const PKI_MUTATIONS: readonly string[] = ['backup.deliverKey'] satisfies (keyof MutationActivities)[];
 
 type WaitActivities = QueryActivities & Pick<MutationActivities, (typeof MUTATING_WAITS)[number]>;
 
@@ -79,10 +83,11 @@ export function scheduleActivityByName(
   options: ActivityOptions,
   zone?: string,
 ): Promise<unknown> {
+  const outsideZones = PKI_MUTATIONS.includes(name) ? TASK_QUEUES.pki : TASK_QUEUES.aws;
   return scheduleActivity(
     name,
     [input],
-    withTaskQueue(zone === undefined ? TASK_QUEUES.aws : zoneQueue(zone), options),
+    withTaskQueue(zone === undefined ? outsideZones : zoneQueue(zone), options),
   );
 }
 

@@ -132,3 +132,10 @@ export function apiServerConnectionPool({ server, caFile, certFile, keyFile }: K
   pools.set(name, { agent, certificates });
   return agent;
 }
+
+/** Closes the connections to an API server that has stopped for good. */
+export async function closeApiServerConnectionPool({ server, certFile }: KubernetesAccess): Promise<void> {
+  const name = `${server} ${certFile}`;
+  await pools.get(name)?.agent.destroy();
+  pools.delete(name);
+}

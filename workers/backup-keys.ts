@@ -1,0 +1,29 @@
+/** Reads the encryption keys of backups, which the `pki` worker delivers to a border's folder in the zone store. */
+import { readFile } from 'node:fs/promises';
+import { decryptForMachine } from '../agents/host/open-sealed.ts';
+import type { MachineStore } from '../agents/host/store.ts';
+import { backupKeySecretId } from '../domain/etcd/recovery-set.ts';
+import { encryptedForMachineSchema } from '../domain/machine-config.ts';
+import { parseStoredJsonText } from '../domain/store/formats.ts';
+
+type Store = Pick<MachineStore, 'keys' | 'get'>;
+
+/**
+ * Returns a function that reads a delivered key as an EncryptionConfiguration, or `undefined` if this border has none.
+ *
+ * @param keyFile the private key of the certificate `BACKUP_KEY_SEALED_FOR`
+ */
+export function backupKeyReader(
+  openStore: () => Promise<Store>,
+  keyFile: string,
+): (keyId: string) => Promise<string | undefined> {
+  let store: Store | undefined;
+  return async (keyId) => {
+    store ??= await openStore();
+    const id = backupKeySecretId(keyId);
+    const text = await store.get(store.keys.secrets(id));
+    if (text === undefined) return undefined;
+    const sealed = parseStoredJsonText(encryptedForMachineSchema, text, `the sealed secret "${id}"`);
+    return decryptForMachine(sealed, id, await readFile(keyFile, 'utf8'));
+  };
+}
