@@ -8,6 +8,7 @@ import type { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
 import { cleanUpMutations } from './operation/clean-up-mutations.ts';
 import { environmentMutations } from './dns/environment-mutations.ts';
 import { instanceMutations } from './machine/instance-mutations.ts';
+import { encryptionMutations } from './zone/encryption-mutations.ts';
 import { sweepMutations } from './zone/sweep-mutations.ts';
 import { manifestMutations } from './zone/manifest-mutations.ts';
 import {
@@ -183,6 +184,7 @@ const createMutations = (
   ...retentionMutations(clients),
   ...bakeMutations(clients),
   ...environmentMutations(clients),
+  ...encryptionMutations(clients),
   ...instanceMutations(clients),
   ...sweepMutations(clients, handlers, settings),
   ...manifestMutations(clients, settings),

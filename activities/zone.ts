@@ -10,6 +10,7 @@ import { probePodMutations } from './node/probe-pod-mutations.ts';
 import { restoreMutations } from './etcd/restore-mutations.ts';
 import { etcdUpkeepMutations } from './etcd/upkeep-mutations.ts';
 import { etcdUpkeepQueries } from './etcd/upkeep-queries.ts';
+import { secretMutations } from './etcd/secret-mutations.ts';
 import { serviceMutations } from './service/service-mutations.ts';
 import { etcdAccessLookup } from './cloud/etcd/client.ts';
 import type { ZoneLockCheckFactory } from './cloud/fences.ts';
@@ -111,6 +112,7 @@ export const createZoneMutations = ({
   ...drainMutations({ kubernetes, discovery }),
   ...probePodMutations(kubernetes),
   ...restoreMutations(etcd),
+  ...secretMutations(kubernetes, etcd),
   ...serviceMutations({ kubernetes, discovery }),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });

@@ -68,6 +68,8 @@ const common = z.strictObject({
       /** The client URLs at all reserved director addresses, including directors that do not exist yet. */
       endpoints: z.array(z.url()).min(1),
     }),
+    /** Set on the directors of a zone that encrypts its Secrets. They do not start without the key. */
+    encryptSecrets: z.literal(true).optional(),
     dnsIp: z.ipv4(),
     versions: z.record(z.string(), z.string()).default({}),
   }),

@@ -18,6 +18,7 @@ import {
   serializePlanSplittingUserData,
   type PlanPath,
 } from '../../domain/store/plan.ts';
+import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import { imagesToLaunch } from '../../domain/zone/state/releases.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
@@ -173,5 +174,11 @@ export const createCompatibilityChecks = (
     );
   },
   afterPlanning: (zone, plan) =>
-    assertImagesCanJoinZone(clients, zone, imagesToLaunch(plan), Context.current().cancellationSignal),
+    assertImagesCanJoinZone(
+      clients,
+      zone,
+      imagesToLaunch(plan),
+      Context.current().cancellationSignal,
+      createsEncryptingDirector(plan),
+    ),
 });

@@ -22,6 +22,7 @@ import {
   readInitialCsrs,
   signMachineCsrs,
 } from './machine-document.ts';
+import { deliverSecretsKey } from './machine-secrets-key.ts';
 import { verifyMachineIdentity } from './verify-machine.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
@@ -60,7 +61,8 @@ export const machineCertificatesHandler = (
     const requests = await readInitialCsrs(clients, plan, { pollMs, signal });
     // Sign only for the holder of the zone lock, and only after verifying the machine's identity.
     await assertMayMutate('a signature', `${plan.authorities}/`);
-    await verifyMachineIdentity(clients, plan, owner, signal);
+    const manifest = await verifyMachineIdentity(clients, plan, owner, signal);
+    await deliverSecretsKey(clients, manifest, plan, requests, signal);
     const document = await signMachineCsrs(clients, plan, requests, signal);
     await putObject(
       clients.s3,

@@ -26,6 +26,7 @@ type Plan = PlanOf<'machine-certificates'>;
  * Verifies the machine identity in a plan against the zone manifest and EC2. The plan cannot be trusted, because
  * any client that can reach Temporal can call the signing activity.
  *
+ * @returns the zone's manifest
  * @throws {ZonewrightError} `ForeignResource` describing the mismatch
  */
 export async function verifyMachineIdentity(
@@ -33,7 +34,7 @@ export async function verifyMachineIdentity(
   plan: Plan,
   { zone = '', operation, step }: Owner,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ZoneManifest> {
   const { manifest } = await readManifestOrThrow(s3, { bucket: plan.bucket, key: manifestKey(zone) }, signal);
   if (manifest.operation !== operation)
     throw foreign(plan, `zone "${zone}" is held by operation "${manifest.operation ?? ''}"`);
@@ -42,7 +43,7 @@ export async function verifyMachineIdentity(
   if (!isDeepStrictEqual({ roleId, authorities, role, facts }, expected))
     throw foreign(plan, `the certificate request does not match the manifest of zone "${zone}"`);
   // A non-EC2 host cannot be looked up. It can only have uploaded its CSRs with its join token, from its own address.
-  if (isExternalHostId(plan.instanceId) && role === 'worker') return;
+  if (isExternalHostId(plan.instanceId) && role === 'worker') return manifest;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
   const { Reservations = [] } = await ec2.send(command, { abortSignal: signal });
   const instance = Reservations[0]?.Instances?.[0];
@@ -52,6 +53,7 @@ export async function verifyMachineIdentity(
       plan,
       `EC2 reports address "${instance?.PrivateIpAddress ?? 'none'}" and instance profile "${profile ?? 'none'}"`,
     );
+  return manifest;
 }
 
 /** Derives from the manifest the expected identity of the machine that a certificates step belongs to. */

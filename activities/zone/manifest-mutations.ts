@@ -107,6 +107,13 @@ export const manifestMutations = (
       change(input, (manifest) => ({ ...withMigrationResult(manifest, input), updatedAt: input.at })),
     ),
 
+    /** Records the progress of turning on the encryption of Secrets. */
+    'manifest.encryption': asActivity(
+      'write the manifest',
+      ({ secretsEncryption, ...input }: ManifestChange & Pick<ZoneManifest, 'secretsEncryption'>) =>
+        change(input, (manifest) => ({ ...manifest, secretsEncryption, updatedAt: input.at })),
+    ),
+
     /** Adds or updates resource entries, and optionally sets the zone's state. */
     'manifest.note': asActivity('write the manifest', (input: ManifestEntriesUpdate) =>
       change(input, (manifest) => {

@@ -25,6 +25,10 @@ const JOIN_IF_DUE = `[ "$(date +%s)" -lt "$(cat ${RENEWAL_TIME_FILE})" ] || exec
 /** Minimum delay of the renewal timer. systemd ignores a calendar time that has passed when the timer starts. */
 const MIN_DELAY_MS = 10_000;
 
+/** Returns a unit's effective `ExecStart`, with drop-ins applied. */
+export const commandOfUnit = async (unit: string): Promise<string> =>
+  (await run('systemctl', ['show', '--property=ExecStart', '--value', unit])).stdout;
+
 export const systemd: Systemd = {
   async enable(units) {
     await run('systemctl', ['enable', ...units]);

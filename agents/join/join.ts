@@ -37,6 +37,11 @@ import type { JoinDependencies } from './machine.ts';
 import { mountDisks } from './disks.ts';
 import { restoreEtcd } from './restore.ts';
 import {
+  assertApiServerCanEncrypt,
+  ensureEncryptionConfiguration,
+  switchToEncryptedWrites,
+} from './secrets-encryption.ts';
+import {
   UNITS_STARTED_BEFORE_CERTIFICATES,
   probeHealthEndpoint,
   healthCheckUrlsOf,
@@ -59,11 +64,14 @@ export async function joinZone(machine: JoinDependencies): Promise<void> {
   await report.openTo(store, softwareOf(config));
   await report.enter('hostname');
   setHostname(files, config, facts);
+  await assertApiServerCanEncrypt(machine, config);
   const renewed = await obtainCertificates(machine, config, facts, store);
   const profiles = profilesOf(config, facts);
   writeRenewalMetrics(files, 'join', profiles);
   const decryptionProfile = profiles.find(({ id }) => id === SERVICE_ACCOUNT_KEY.sealedFor);
   if (decryptionProfile) await ensureServiceAccountKey(files, store, decryptionProfile);
+  const encryption =
+    decryptionProfile && (await ensureEncryptionConfiguration(files, store, config, decryptionProfile));
   await report.enter('configuration');
   const changed = renderConfigFiles({ config, facts, profiles, read: (path) => files.read(path) }).map(
     (file) => files.write(file),
@@ -76,6 +84,7 @@ export async function joinZone(machine: JoinDependencies): Promise<void> {
   await waitForHealth(machine, config);
   await report.enter('ready');
   await machine.systemd.joinAgain(Math.max(0, nextCertificateRenewalAt(files, profiles) - Date.now()));
+  if (encryption) await switchToEncryptedWrites(machine, store, encryption);
 }
 
 function softwareOf(config: MachineConfig): MachineSoftware {

@@ -17,4 +17,6 @@ export interface JoinDependencies {
   readonly healthMs: number;
   /** Path of etcdutl (default: the image's). */
   readonly etcdutl?: string;
+  /** Returns the command line of a unit (default: asks systemd). */
+  readonly readUnitCommand?: (unit: string) => Promise<string>;
 }

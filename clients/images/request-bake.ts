@@ -80,6 +80,7 @@ export async function prepareBakeRequest(
       ...(lacks.length > 0 && { lacks: [...lacks] }),
       ...(kubernetes !== undefined && { kubernetes }),
       release: ZONEWRIGHT_VERSION,
+      ...(packed.encryptsSecrets && { encryptsSecrets: true }),
     },
   };
   const baked = await withAws(context, async (aws) => {

@@ -1,6 +1,7 @@
 import type { DescribeImagesCommandInput, Image } from '@aws-sdk/client-ec2';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
+import { imageEncryptionProblem } from '../../domain/image/encryption-support.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../domain/pagination.ts';
@@ -90,7 +91,9 @@ export async function findZoneImage(
   if ('expected' in image) return image;
   const { agents, kubernetes } = image;
   const expected =
-    outdatedImageProblem(id, image.tags) ?? kubernetesVersionMismatch(kubernetes, spec.kubernetes.version);
+    outdatedImageProblem(id, image.tags) ??
+    kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??
+    (spec.kubernetes.encryptSecrets ? imageEncryptionProblem(id, image.tags) : undefined);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>

@@ -18,6 +18,7 @@ import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import { IMAGE_FEATURES, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { withoutRecipeCredentials } from '../credentials-in-files.ts';
+import { recipeEncryptsSecrets } from './encryption-flags.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './validate.ts';
 import { readRecipe } from './read-recipe.ts';
@@ -37,6 +38,7 @@ export interface PackedRecipe {
   readonly recipe: Recipe;
   /** Optional features that the recipe offers but this image omits. */
   readonly lacks: readonly ImageFeature[];
+  readonly encryptsSecrets: boolean;
   /** The recipe's identity: a SHA-256 over the paths, modes and contents of all its files. */
   readonly digest: string;
   readonly archivePath: string;
@@ -72,7 +74,14 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   const archivePath = join(cache, 'recipes', `${digest}.tar.gz`);
   const packed = (await readPacked(archivePath, hashes)) ?? (await packTo(archivePath, entries));
   await hashes.save();
-  return { recipe, lacks, digest, archivePath, ...packed };
+  return {
+    recipe,
+    lacks,
+    encryptsSecrets: await recipeEncryptsSecrets(sources),
+    digest,
+    archivePath,
+    ...packed,
+  };
 }
 
 /** Drops a recipe's files that belong to unselected optional features, so that they do not affect the digest. */

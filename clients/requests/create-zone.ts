@@ -156,11 +156,22 @@ function requestBeforeBake(
 }
 
 /** Notes on consequences of the zone file that may surprise the user. */
-const notesOn = ({ spec: { zone }, facts, imageId, imageOwner, isFirstFree }: PricedZone): string =>
+const notesOn = ({
+  spec: { zone, kubernetes },
+  facts,
+  imageId,
+  imageOwner,
+  isFirstFree,
+}: PricedZone): string =>
   [
     ...(imageOwner === undefined || imageOwner === facts.accountId
       ? []
       : [`note: image ${imageId} belongs to account ${imageOwner}\n`]),
+    ...(kubernetes.encryptSecrets === undefined
+      ? [
+          'note: Secrets will not be encrypted at rest, because the image is not known to support "kubernetes.encryptSecrets"\n',
+        ]
+      : []),
     ...(isFirstFree
       ? [
           `note: ${zoneName(zone)} is the first free zone name; add "zone: ${zone}" to the zone file, because later updates require it\n`,

@@ -1,8 +1,10 @@
 /** Renders the plan of a zone update as text and as data for its diagram. */
 import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
+import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
 import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
+import { directorsWithoutSecretsKey } from '../../domain/zone/operations/encrypt-secrets.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
@@ -22,6 +24,12 @@ export interface UpdateImpact {
   /** Services that run on machines that will be drained. */
   readonly services: readonly string[];
 }
+
+const ENCRYPTION_LINES: readonly string[] = [
+  'Secrets will be encrypted at rest, which cannot be turned off again; directors that lack the key are replaced',
+  'every Secret is then rewritten, and etcd is compacted and defragmented, which pauses one member at a time',
+  'backups taken before this update finishes still hold unencrypted Secrets, until retention removes them',
+];
 
 export function updatePlanText(
   plan: UpdatePlan,
@@ -48,6 +56,7 @@ export function updatePlanText(
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
+    ...(plan.encryption === undefined ? [] : ENCRYPTION_LINES),
     ...(quotas.length === 0 ? [] : [`quota usage with the new machines: ${formatQuotaUsage(quotas)}`]),
     ...(services.length === 0 ? [] : [`services on drained machines: ${services.join(', ')}`]),
     ...(moves.some(({ remove }) => remove)
@@ -79,6 +88,10 @@ function describeOldMachine(manifest: ZoneManifest, { join, remove }: PlannedMac
   const other = [
     ...(was.instanceType === join.machine.instanceType ? [] : [was.instanceType]),
     ...(was.imageId === join.imageId ? [] : [was.imageId]),
+    ...(createsEncryptingDirector(join) &&
+    directorsWithoutSecretsKey(manifest.made).includes(remove?.machine ?? '')
+      ? ['without the key for Secrets']
+      : []),
   ];
   return other.join(', ') || 'different pool, disks or tenancy';
 }

@@ -1,5 +1,6 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { isEqualJson } from '../../domain/hash.ts';
+import { inheritEncryptSecrets, withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
@@ -34,7 +35,10 @@ export async function prepareUpdateZone(
   const { context, tool: resolveTool, progress: onProgress } = sources;
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);
-  const spec = prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress);
+  const spec = inheritEncryptSecrets(
+    manifest.spec,
+    prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress),
+  );
   await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
@@ -43,12 +47,17 @@ export async function prepareUpdateZone(
     const found =
       !image && isEqualJson(spec.image, manifest.spec.image)
         ? undefined
-        : await resolveZoneImage(context, aws, read, file, { resolveTool, onProgress });
+        : await resolveZoneImage(context, aws, { ...read, spec }, file, { resolveTool, onProgress });
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
     const planned = (id: string) => planUpdate(manifest, { spec, imageId: id }, nodeUserData);
     const update = planned(imageId);
     const joins = update.moves.flatMap(({ join = [] }) => join);
-    await assertImageAndInstanceTypesAvailable(aws, { ...manifest, imageId }, joins, found);
+    await assertImageAndInstanceTypesAvailable(
+      aws,
+      { ...manifest, spec: withEncryptSecrets(manifest.spec, spec.kubernetes.encryptSecrets), imageId },
+      joins,
+      found,
+    );
     const consequences = {
       costs: costsBeforeAndAfterUpdate(update, manifest, prices),
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
@@ -97,6 +106,9 @@ function hostVolumesLines({ spec: before }: ZoneManifest, { spec: after }: Updat
   return [`hostVolumes becomes: ${wanted.join(', ') || 'none'}`];
 }
 
+const NOT_ENCRYPTED_NOTE =
+  'note: Secrets are not encrypted at rest; to encrypt them, set "kubernetes.encryptSecrets: true" in the zone file';
+
 function requestOf(
   manifest: ZoneManifest,
   wanted: UpdateRequest,
@@ -108,7 +120,8 @@ function requestOf(
   const { zone, environment, domain } = manifest;
   const { rules, moves, hash } = plan;
   const hasNoResourceChanges =
-    rules.length + moves.length + plan.labels.length === 0 && (plan.watch ?? plan.tags) === undefined;
+    rules.length + moves.length + plan.labels.length === 0 &&
+    (plan.watch ?? plan.tags ?? plan.encryption) === undefined;
   const machines = hasNoResourceChanges
     ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
     : updatePlanText(plan, manifest, consequences);
@@ -117,7 +130,11 @@ function requestOf(
     type: 'UpdateZone',
     id: `update-${zone}`,
     question: `Change ${domain}?`,
-    plan: [machines, ...hostVolumesLines(manifest, wanted)].join('\n'),
+    plan: [
+      machines,
+      ...hostVolumesLines(manifest, wanted),
+      ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
+    ].join('\n'),
     picture: () => drawPlan(wanted.spec, machineChangesInUpdate(plan, manifest)),
     document: { ...plan, ...consequences },
     hash,

@@ -5,10 +5,12 @@ import { borderTemporalEndpoint, type ZonewrightContext } from '../../connection
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { imageEncryptsSecrets, RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
 import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
+import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
@@ -69,16 +71,20 @@ export async function prepareZone(
   file: string,
   options: PrepareZoneOptions,
 ): Promise<PreparedZone> {
-  const spec = withoutChartCredentials(read.spec);
-  const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: spec.kubernetes.version };
+  const given = withoutChartCredentials(read.spec);
+  const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: given.kubernetes.version };
   const resources = await withDownloadedPrivateCharts(read.spec.resources ?? [], (sources) =>
     renderInitialResources(sources, dirname(file), helm),
   );
   const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
-  const [naming, { architecture, kubernetes: _, release, ...image }] = await Promise.all([
-    checkZoneDomain(context, aws, known.accountId, zoneDomain(spec), file),
+  const [naming, { architecture, kubernetes: _, release, encryptsSecrets, ...image }] = await Promise.all([
+    checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
     resolveZoneImage(context, aws, read, file, options),
   ]);
+  const spec = withEncryptSecrets(
+    given,
+    given.kubernetes.encryptSecrets ?? (encryptsSecrets ? true : undefined),
+  );
   const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);
@@ -143,6 +149,8 @@ type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
   ImageArchAndVersion & {
     /** The zonewright release in the image. Absent if it is the current release or unknown. */
     readonly release?: string | undefined;
+    /** Whether the image is known to support `kubernetes.encryptSecrets`. */
+    readonly encryptsSecrets: boolean;
   };
 
 const factsIn = ({ architecture, kubernetes }: ImageArchAndVersion): ImageArchAndVersion => ({
@@ -167,6 +175,7 @@ export async function resolveZoneImage(
         imageId: id,
         imageOwner: found.owner,
         release: zonewrightVersionOfImage(found.tags),
+        encryptsSecrets: imageEncryptsSecrets(found.tags),
       };
     throw new InvalidInput(file, [{ path: 'image.id', value: id, expected: found.expected }]);
   }
@@ -174,7 +183,12 @@ export async function resolveZoneImage(
     const verified = await findVerifiedImage(aws, { recipeDigest: digest });
     const found = verified && (await findZoneImage(aws, verified.id, spec));
     if (found && 'id' in found)
-      return { ...factsIn(found), imageId: found.id, release: zonewrightVersionOfImage(found.tags) };
+      return {
+        ...factsIn(found),
+        imageId: found.id,
+        release: zonewrightVersionOfImage(found.tags),
+        encryptsSecrets: imageEncryptsSecrets(found.tags),
+      };
     const none = 'the recipe digest of a verified image, as "zonewright image list --json" shows it';
     throw new InvalidInput(file, [
       { path: 'image.digest', value: digest, expected: found?.expected ?? none },
@@ -190,11 +204,14 @@ export async function resolveZoneImage(
     ...(onProgress === undefined ? {} : { onProgress }),
   });
   const facts = factsIn(bake.input.content.recipe);
-  const expected = kubernetesVersionMismatch(facts.kubernetes, spec.kubernetes.version);
+  const { encryptsSecrets } = bake.packed;
+  const expected =
+    kubernetesVersionMismatch(facts.kubernetes, spec.kubernetes.version) ??
+    (spec.kubernetes.encryptSecrets && !encryptsSecrets ? RECIPE_THAT_ENCRYPTS : undefined);
   if (expected !== undefined)
     throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
   const { baked } = bake;
-  return { ...facts, bake, ...(baked === undefined ? {} : { imageId: baked.id }) };
+  return { ...facts, bake, encryptsSecrets, ...(baked === undefined ? {} : { imageId: baked.id }) };
 }
 
 /** Plans a prepared zone with the given image. */

@@ -35,6 +35,8 @@ export const bakeInputsSchema = z.strictObject({
      * workers'.
      */
     release: z.string().optional(),
+    /** Set if the recipe's API server has the flags that encrypt Secrets. */
+    encryptsSecrets: z.literal(true).optional(),
   }),
 });
 export type BakeInputs = z.output<typeof bakeInputsSchema>;

@@ -16,6 +16,8 @@ export const RELEASE_TAG = 'zonewright:release';
 export const AGENTS_TAG = 'zonewright:agents';
 /** Image tag with the Kubernetes minor version, such as `1.36`. Images of earlier releases lack it. */
 export const KUBERNETES_TAG = 'zonewright:kubernetes';
+/** Image tag that is `true` if the image's directors can encrypt Secrets. */
+export const ENCRYPTION_TAG = 'zonewright:encrypts-secrets';
 
 export const BUILDER_STEP: StepName<'instance'> = 'builder';
 export const IMAGE_STEP: StepName<'image'> = 'image';
@@ -100,6 +102,7 @@ const lineage = (id: string, { sourceImageId, recipe }: BakeInputs): Record<stri
   [AGENTS_TAG]: agentsIn(recipe).join(' '),
   ...(recipe.release === undefined ? {} : { [RELEASE_TAG]: recipe.release }),
   ...(recipe.kubernetes === undefined ? {} : { [KUBERNETES_TAG]: recipe.kubernetes }),
+  ...(recipe.encryptsSecrets && { [ENCRYPTION_TAG]: 'true' }),
 });
 
 const agentsIn = ({ lacks = [] }: BakeInputs['recipe']): readonly string[] => {

@@ -1,7 +1,26 @@
 /** Encryption of Kubernetes Secrets at rest: the zone's key, and the API server's configuration for it. */
+import { z } from 'zod';
 
 /** The stored key pair that the encryption key is derived from. It is stored like a CA, but signs nothing. */
-export const SECRETS_ENCRYPTION_KEY = { id: 'secrets-encryption' } as const;
+export const SECRETS_ENCRYPTION_KEY = {
+  id: 'secrets-encryption',
+  /** Id of the director's certificate whose public key encrypts the key in transit. */
+  sealedFor: 'apiserver',
+} as const;
+
+export const ENCRYPTION_CONFIG_PATH = '/etc/kubernetes/pki/encryption.json';
+
+/** The flags that an image's API server needs. The second lets it start encrypting without a restart. */
+export const API_SERVER_ENCRYPTION_FLAGS: readonly string[] = [
+  `--encryption-provider-config=${ENCRYPTION_CONFIG_PATH}`,
+  '--encryption-provider-config-automatic-reload=true',
+];
+
+/** Whether a command line has those flags, and no other value for them. */
+export function hasEncryptionFlags(command: string): boolean {
+  const given = command.split(/\s+/).filter((word) => word.startsWith('--encryption-provider-config'));
+  return given.toSorted().join() === API_SERVER_ENCRYPTION_FLAGS.toSorted().join();
+}
 
 /** A key of the API server's `secretbox` provider. */
 export interface SecretboxKey {
@@ -32,3 +51,17 @@ export function renderEncryptionConfiguration(
   };
   return `${JSON.stringify(configuration, null, 2)}\n`;
 }
+
+/** What a director receives, encrypted for it. `keys` is a list so that a second key can be added to rotate the first. */
+export const directorEncryptionSchema = z.object({
+  keys: z.array(z.object({ name: z.string(), secret: z.base64() })),
+  write: z.enum(['plain', 'encrypted']),
+});
+export type DirectorEncryption = z.output<typeof directorEncryptionSchema>;
+
+/** A director's objects in the zone store. They are among its secrets, so they are deleted with its certificates. */
+export const directorEncryptionKeys = ({ secrets }: { readonly secrets: (name: string) => string }) => ({
+  sealed: secrets('zonewright.encryption-keys'),
+  /** Exists once every director can read encrypted Secrets. */
+  writeEncrypted: secrets('zonewright.write-encrypted'),
+});

@@ -19,6 +19,8 @@ export const machineCertificates = defineResourceKind({
     role: z.enum(['border', 'director', 'worker']),
     /** Facts about the zone and the machine that go into the certificates; see `domain/pki`. */
     facts: z.record(z.string(), z.unknown()),
+    /** Set if the machine is a director that also gets the key that encrypts Secrets. */
+    encryptSecrets: z.literal(true).optional(),
   }),
   /** `id` is the S3 key under which the signed certificates are stored. */
   ref: z.object({ id: z.string(), serials: z.array(z.string()) }),

@@ -136,10 +136,11 @@ export async function openDirector(privateIp: string) {
   async function runJoin(): Promise<void> {
     const { files } = machine;
     const [readFacts, openStore] = [async () => facts, async () => store];
+    const readUnitCommand = async (unit: string) => unitText(unit);
     const waits = { pollMs: 500, healthMs: 90_000 };
     const report = new JoinReport('boot-1');
     try {
-      await joinZone({ files, systemd, report, readFacts, openStore, ...waits });
+      await joinZone({ files, systemd, report, readFacts, openStore, readUnitCommand, ...waits });
     } catch (error) {
       const log = spawnSync('sh', ['-c', `tail -n 15 ${machine.root}/*.log`], { encoding: 'utf8' }).stdout;
       throw new Error(`${String(error)}\n${log}`, { cause: error });

@@ -9,6 +9,7 @@ import { systemdUnitsOf } from '../../agents/join/units.ts';
 import { renderConfigFiles } from '../../agents/configs/index.ts';
 import { kubeletConfig } from '../../agents/configs/worker.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
+import { ENCRYPTION_CONFIG_PATH } from '../../domain/pki/secrets-encryption.ts';
 import { authorityProfiles, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../domain/pki/facts.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
@@ -83,6 +84,7 @@ test('the join writes every file that its role’s units refer to', () => {
       ...profiles.flatMap(({ path }) => [`${path}.crt`, `${path}.key`]),
       ...authorityProfiles('x').map(({ path }) => path),
       ...(role === 'director' ? ['.key', '.pub'].map((ending) => SERVICE_ACCOUNT_KEY.path + ending) : []),
+      ...(role === 'director' ? [ENCRYPTION_CONFIG_PATH] : []),
     ]);
     const environment = files.filter(({ path }) => path.endsWith('.env')).map(({ text }) => text);
     for (const unit of systemdUnitsOf(machineConfigSchema.parse(machineConfig(role)))) {

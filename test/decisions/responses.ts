@@ -2,6 +2,7 @@ import { storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
 import { predictQuorumAfterChange } from '../../domain/etcd/quorum.ts';
 import { initialLockState } from '../../domain/lock/leases.ts';
 import { RESOURCE_KINDS_LISTABLE_BY_TAG, planAdoption } from '../../domain/zone/operations/adopt.ts';
+import { directorsWithCertificates } from '../../domain/zone/operations/encrypt-secrets.ts';
 import { assertZoneWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
@@ -104,6 +105,11 @@ export const defaultResponses: Responses = {
   'etcd.releases': nothing,
   'etcd.spares': nothing,
   'etcd.remove': nothing,
+
+  'secrets.switch': (_, world) =>
+    directorsWithCertificates(manifestOf(world).made).map(({ machine }) => ({ machine, address: machine })),
+  'secrets.probe': nothing,
+  'secrets.rewrite': () => ({ rewritten: 0 }),
 
   'store.purge': () => ({ deleted: 0 }),
   'record.write': ({ operation, content }, world) => {

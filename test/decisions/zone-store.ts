@@ -69,6 +69,8 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, spec, imageId })),
+  'manifest.encryption': ({ secretsEncryption, operation }, world) =>
+    change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
   'manifest.migrate': (input, world) =>
     change(world, input.operation, (manifest) => withMigrationResult(manifest, input)),
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>

@@ -34,6 +34,8 @@ export interface ManifestEditor extends StepRecorder {
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
   /** Records the image that new machines will boot, and how new borders will connect to Temporal. */
   migrate(migrated: MigrationResult): Promise<void>;
+  /** Records the progress of turning on the encryption of Secrets. */
+  recordSecretsEncryption(secretsEncryption: 'started' | 'finished'): Promise<void>;
   /** Removes deleted resources from the manifest. */
   forget(steps: readonly string[]): Promise<void>;
 }
@@ -105,6 +107,11 @@ export function createManifestEditor(
       operation.mutate['manifest.specify']({ ...change(), spec, imageId }, 'recording the new zone spec'),
     migrate: (migrated) =>
       operation.mutate['manifest.migrate']({ ...change(), ...migrated }, 'recording the migration'),
+    recordSecretsEncryption: (secretsEncryption) =>
+      operation.mutate['manifest.encryption'](
+        { ...change(), secretsEncryption },
+        `recording that encryption has ${secretsEncryption}`,
+      ),
     forget: async (gone) => {
       await flush();
       await forget(gone);

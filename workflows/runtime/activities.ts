@@ -25,6 +25,8 @@ const MUTATING_WAITS = [
   'etcd.snapshot',
   'node.drain',
   'pod.answers',
+  'secrets.probe',
+  'secrets.rewrite',
   'service.grow',
   'zone.wiped',
 ] as const satisfies readonly (keyof MutationActivities)[];

@@ -4,10 +4,12 @@
  * 1. Back up etcd, if the plan says so.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
+ * 4. Encrypt the stored Secrets, if the zone file turns that on: see `encrypt-secrets.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
+import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
@@ -26,6 +28,7 @@ import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
+import { finishEncryptingSecrets, startEncryptingSecrets } from './encrypt-secrets.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -62,6 +65,10 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
       await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
       at += waveSize;
     }
+    if (outline.encryption !== undefined) {
+      await continueAsNewIfHistoryIsLong(operation, { outline, done: moves.length } satisfies Checkpoint);
+      await finishEncryptingSecrets(operation, input);
+    }
     return {
       zone: input.zone,
       joined: moves.flatMap(({ join = [] }) => join),
@@ -82,6 +89,7 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
       input: { zone, bucket },
     });
   }
+  if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
   return { outline, done: 0, labelled: 0 };
 }
 
@@ -114,7 +122,7 @@ async function changeInPlace(
       operation.mutate['zone.watched'](watched, 'updating the zone watch (automatic machine replacement)'),
     );
   }
-  await manifest.specify(input.spec, input.imageId);
+  await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =

@@ -53,8 +53,10 @@ export async function assertImagesCanJoinZone(
   zone: string,
   imageIds: readonly string[],
   signal: AbortSignal,
+  encryptsSecrets = false,
 ): Promise<void> {
-  if (imageIds.length > 0) assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal));
+  if (imageIds.length > 0)
+    assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal), encryptsSecrets);
 }
 
 async function imageTags(

@@ -52,6 +52,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         token: `${domain}-discovery`,
         endpoints: slots.map((address) => `https://${address}:2389`),
       },
+      ...(role === 'director' && spec.kubernetes.encryptSecrets && { encryptSecrets: true }),
       dnsIp: addresses.dnsServiceIp,
       versions: { kubernetes: spec.kubernetes.version, ...COMPONENT_VERSIONS },
     },

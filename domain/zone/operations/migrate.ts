@@ -72,7 +72,7 @@ export function planMigration(
     made,
     securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
   );
-  const planned = authorities.map((step) => placeholder(manifest, step));
+  const planned = authorities.map((step) => placeholderEntry(manifest, step));
   const borders = borderReplacements(
     { ...manifest, facts, imageId, made: [...made, ...planned] },
     userDataOf,
@@ -124,7 +124,10 @@ const awaitsRegistration = ({ kind, former }: ManifestEntry): boolean =>
   kind === 'discovery-member' && former !== undefined;
 
 /** Builds a dummy manifest entry for a CA that is not created yet. Planning a join only needs the entry to exist. */
-const placeholder = ({ environment }: ZoneManifest, { step, kind, name }: PlannedStep): ManifestEntry => ({
+export const placeholderEntry = (
+  { environment }: ZoneManifest,
+  { step, kind, name }: PlannedStep,
+): ManifestEntry => ({
   step,
   kind,
   owner: { environment, operation: '', step, incarnation: 1, name },

@@ -1,5 +1,6 @@
 /** Plans updates of directors and borders. They change one at a time, so that the others keep serving. */
 import { maxDirectors } from '../layout/addresses.ts';
+import { directorsWithoutSecretsKey } from './encrypt-secrets.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { parseMachineName, selectorForMachineResources } from '../layout/machine-names.ts';
 import {
@@ -47,9 +48,13 @@ export function planDirectorOrBorderChanges(next: ZoneManifest, role: Role, user
   const planner = new MovePlanner(next, role, userDataOf);
   const { count } = next.spec[role];
   const existing = planner.machines;
+  const lackingKey = next.spec.kubernetes.encryptSecrets ? directorsWithoutSecretsKey(next.made) : [];
   const stale = existing
     .slice(0, count)
-    .filter((machine) => !isComplete(next, machine) || !machineMatchesSpec(next, machine));
+    .filter(
+      (machine) =>
+        !isComplete(next, machine) || !machineMatchesSpec(next, machine) || lackingKey.includes(machine),
+    );
   for (const machine of stale.filter((one) => !isComplete(next, one))) planner.replace(machine);
   while (planner.machines.length < count) planner.join();
   for (const machine of stale.filter((one) => isComplete(next, one))) planner.replace(machine);

@@ -28,9 +28,16 @@ import { balancerPortUpdates } from '../steps/border-steps.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
+import {
+  encryptionTurnedOffIssues,
+  inheritEncryptSecrets,
+  planSecretsEncryption,
+  type SecretsEncryptionPlan,
+} from './encrypt-secrets.ts';
 import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
+import { placeholderEntry } from './migrate.ts';
 import { planMachineRemoval, type RemovePlan } from './remove.ts';
 import { hasResourcesToTakeOver, planSameAddressReplacement } from './replace-in-slot.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from './replace.ts';
@@ -224,12 +231,19 @@ export interface UpdatePlan {
   readonly moves: readonly PlannedMachineChange[];
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
+  /** The zone's `kubernetes.encryptSecrets` after the update, which the zone file may leave out. */
+  readonly encryptSecrets?: boolean | undefined;
+  /** Set if the update turns on the encryption of Secrets, or finishes doing so. */
+  readonly encryption?: SecretsEncryptionPlan | undefined;
   /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
 /** A summary of the plan that fits into a workflow history for a zone of any size. */
-export interface ZoneUpdatePlanSummary extends Pick<UpdatePlan, 'domain' | 'hash' | 'watch' | 'tags'> {
+export interface ZoneUpdatePlanSummary extends Pick<
+  UpdatePlan,
+  'domain' | 'hash' | 'watch' | 'tags' | 'encryptSecrets' | 'encryption'
+> {
   /** Number of nodes whose labels change. Absent in plans of earlier releases. */
   readonly labels?: number;
   /** Number of security groups whose rules change. Absent in plans of earlier releases. */
@@ -242,7 +256,7 @@ export interface ZoneUpdatePlanSummary extends Pick<UpdatePlan, 'domain' | 'hash
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
 
-type Section = 'border' | 'director' | 'api' | 'hosts';
+type Section = 'border' | 'director' | 'api' | 'hosts' | 'kubernetes';
 
 /** A key of the zone file, such as `tags` or `border.count`. */
 type SpecPath =
@@ -265,6 +279,7 @@ const CHANGEABLE: readonly string[] = [
   'hosts.proxy',
   'hosts.packages',
   'hostVolumes',
+  'kubernetes.encryptSecrets',
 ] satisfies SpecPath[];
 
 /**
@@ -277,12 +292,14 @@ const CHANGEABLE: readonly string[] = [
  */
 export function planUpdate(
   manifest: ZoneManifest,
-  { spec, imageId }: UpdateRequest,
+  { spec: given, imageId }: UpdateRequest,
   userDataOf: RenderUserData,
 ): UpdatePlan {
   assertZoneActive(manifest);
   const { zone, domain, facts, made } = manifest;
+  const spec = inheritEncryptSecrets(manifest.spec, given);
   const issues = [
+    ...encryptionTurnedOffIssues(manifest, spec),
     ...unchangeableIssues(zone, manifest.spec, spec),
     ...directorSlotIssues(manifest.spec, spec),
   ];
@@ -298,14 +315,21 @@ export function planUpdate(
   const { labels, then } = planRelabelling(manifest, spec);
   const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
-  const directors = planDirectorOrBorderChanges({ ...then, spec, imageId }, 'director', userDataOf);
+  const encryption = planSecretsEncryption(manifest, spec);
+  const withKey = [...then.made, ...(encryption?.key ?? []).map((step) => placeholderEntry(manifest, step))];
+  const directors = planDirectorOrBorderChanges(
+    { ...then, made: withKey, spec, imageId },
+    'director',
+    userDataOf,
+  );
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
-  const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec, imageId }));
-  return { zone, domain, rules, labels, tags, moves, watch, hash };
+  const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption }));
+  const { encryptSecrets } = spec.kubernetes;
+  return { zone, domain, rules, labels, tags, moves, watch, encryptSecrets, encryption, hash };
 }
 
 /** Rejects a director count that changes the number of director addresses, which machines read only at boot. */
@@ -327,11 +351,15 @@ export const summarizeUpdatePlan = ({
   tags,
   moves,
   watch,
+  encryptSecrets,
+  encryption,
 }: UpdatePlan): ZoneUpdatePlanSummary => ({
   domain,
   hash,
   watch,
   tags,
+  encryptSecrets,
+  encryption,
   rules: rules.length,
   labels: labels.length,
   // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is

@@ -110,8 +110,12 @@ const kubernetes = z
     serviceCidr: privateCidrSchema(12, 24, '10.96.0.0/16').meta({
       description: 'Private CIDR block for Kubernetes Services, /12 to /24.',
     }),
+    encryptSecrets: z.boolean().optional().meta({
+      description:
+        'Encrypt Secrets in etcd, and so in backups. It cannot be turned off again. Default: true for a new zone if its image supports it, unchanged for an existing zone.',
+    }),
   })
-  .meta({ description: 'Kubernetes version and cluster address ranges.' });
+  .meta({ description: 'Kubernetes version, cluster address ranges and encryption at rest.' });
 
 const NAT = ['single', 'per-availability-zone'] as const;
 

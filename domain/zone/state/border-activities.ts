@@ -55,6 +55,8 @@ const CHANGES: readonly Change[] = [
       'objects.ofUsers',
       'resources.apply',
       'resources.ready',
+      'secrets.probe',
+      'secrets.rewrite',
     ],
   },
 ];

@@ -55,6 +55,8 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   UpdateZone: {
     fenced: true,
     activities: [...REMOVING, ...activityNamesForResourceKinds('node-labels'), 'node.labels'],
+    // Secrets are encrypted last, when the borders run an image that supports it.
+    optional: ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'],
   },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },

@@ -51,6 +51,8 @@ export const zoneManifestSchema = z.object({
   facts: zoneFactsSchema.optional(),
   /** Set once `zonewright migrate` has installed cluster DNS and user RBAC roles in a zone created by 0.1.0. */
   bootstrapped: z.literal(true).optional(),
+  /** Progress of turning on `kubernetes.encryptSecrets`. Absent if the zone was created with it, or lacks it. */
+  secretsEncryption: z.enum(['started', 'finished']).optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
   state: z.enum(ZONE_STATES),

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { AGENTS } from '../../agents.ts';
 import { chunksOf, BOUNDED_CONCURRENCY } from '../../pagination.ts';
 import { InvalidInput } from '../../errors.ts';
+import { imageEncryptionProblem } from '../../image/encryption-support.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/plan.ts';
 import { zoneStoreKeysOfMachine, machineSoftwareSchema, type MachineSoftware } from '../../machine-config.ts';
 import type { Agents } from '../../machines/agent.ts';
@@ -59,9 +60,14 @@ export function outdatedImageProblem(imageId: string, tags: Tags): string | unde
 }
 
 /** Throws `InvalidInput` if any of the images is too old for its machines to join the zone. */
-export function assertImagesNotOutdated(zone: string, images: ReadonlyMap<string, Tags>): void {
+export function assertImagesNotOutdated(
+  zone: string,
+  images: ReadonlyMap<string, Tags>,
+  encryptsSecrets = false,
+): void {
   const issues = [...images].flatMap(([id, tags]) => {
-    const expected = outdatedImageProblem(id, tags);
+    const expected =
+      outdatedImageProblem(id, tags) ?? (encryptsSecrets ? imageEncryptionProblem(id, tags) : undefined);
     return expected === undefined ? [] : [{ path: 'image', value: id, expected }];
   });
   if (issues.length > 0) throw new InvalidInput(`zone "${zone}"`, issues);

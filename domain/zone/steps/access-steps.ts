@@ -6,6 +6,7 @@ import { zoneStoreKeysOfMachine } from '../../machine-config.ts';
 import { partitionOf } from '../../aws/partitions.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
+import { SECRETS_ENCRYPTION_KEY } from '../../pki/secrets-encryption.ts';
 import {
   output,
   type OutputReference,
@@ -189,13 +190,22 @@ const STATEMENTS_BY_ROLE: Readonly<
   ],
 };
 
+const KEY_SUMMARIES: Readonly<Record<string, string>> = {
+  [SERVICE_ACCOUNT_KEY.id]: 'making the key of service accounts',
+  [SECRETS_ENCRYPTION_KEY.id]: 'creating the key that encrypts Secrets',
+};
+
 export const certificateAuthoritySteps = (layout: ZoneLayout): PlannedStep[] =>
-  [...AUTHORITY_IDS, SERVICES_AUTHORITY, SERVICE_ACCOUNT_KEY.id].map((id) => ({
+  [
+    ...AUTHORITY_IDS,
+    SERVICES_AUTHORITY,
+    SERVICE_ACCOUNT_KEY.id,
+    ...(layout.spec.kubernetes.encryptSecrets ? [SECRETS_ENCRYPTION_KEY.id] : []),
+  ].map((id) => ({
     step: certificateAuthorityStepId(id),
     kind: 'authority',
     name: `${layout.domain}-${id}`,
-    summary:
-      id === SERVICE_ACCOUNT_KEY.id ? 'making the key of service accounts' : `making the ${id} authority`,
+    summary: KEY_SUMMARIES[id] ?? `making the ${id} authority`,
     plan: {
       bucket: layout.facts.bucket,
       prefix: certificateAuthoritiesFolder(layout),

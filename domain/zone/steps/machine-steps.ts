@@ -3,6 +3,7 @@ import { externalHostsSetting } from '../../machines/host-relay.ts';
 import { monitoringSetting } from '../../machines/monitoring.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../pki/authorities.ts';
 import { nodeName, type MachineRole } from '../../pki/facts.ts';
+import { SECRETS_ENCRYPTION_KEY } from '../../pki/secrets-encryption.ts';
 import { output, type OutputReference, type PlannedStep, type StepName } from '../../plan.ts';
 import {
   certificateAuthoritiesFolder,
@@ -113,6 +114,9 @@ const elasticIp = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   },
 });
 
+const getsSecretsKey = ({ spec }: ZoneLayout, { role }: MachinePlan): boolean =>
+  role === 'director' && spec.kubernetes.encryptSecrets === true;
+
 const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   step: certificatesStep(machine.name),
   kind: 'machine-certificates',
@@ -136,10 +140,12 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
       ...monitoringSetting(layout.spec),
       ...externalHostsSetting(layout.spec),
     },
+    ...(getsSecretsKey(layout, machine) && { encryptSecrets: true }),
   },
   after: [
     ...AUTHORITY_IDS.map(certificateAuthorityStepId),
     ...(machine.role === 'director' ? [certificateAuthorityStepId(SERVICE_ACCOUNT_KEY.id)] : []),
+    ...(getsSecretsKey(layout, machine) ? [certificateAuthorityStepId(SECRETS_ENCRYPTION_KEY.id)] : []),
     // A border needs its Elastic IP to upload its signing requests to the zone store.
     ...(machine.role === 'border' ? [elasticIpStep(machine.name)] : []),
   ],
