@@ -64,6 +64,9 @@ import { imageQueries } from './image/image-queries.ts';
 import { renderedResourceQueries, type storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { instanceQueries, machineQueries } from './machine/machine-queries.ts';
 import { manifestQueries } from './zone/manifest-queries.ts';
+import { borrowedBackupMutations } from './objects/borrowed-backup-mutations.ts';
+import type { objectRestoreQueries } from './objects/restore-queries.ts';
+import { objectSourceQueries } from './objects/source-queries.ts';
 import { planQueries } from './operation/plan-queries.ts';
 import { servicesRecordQueries } from './service/record-queries.ts';
 import { sweepQueries } from './zone/sweep-queries.ts';
@@ -163,6 +166,7 @@ export const createPkiActivities = (clients: WorkerAwsClients, settings: Handler
 /** Signatures of the read-only activities. Workflows import this with `import type`. */
 export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
+  ReturnType<typeof objectRestoreQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
 export type MutationActivities = ReturnType<typeof createMutations> &
@@ -183,6 +187,7 @@ const createMutations = (
   ...recoverySetMutations(clients),
   ...retentionMutations(clients),
   ...bakeMutations(clients),
+  ...borrowedBackupMutations(clients),
   ...environmentMutations(clients),
   ...encryptionMutations(clients),
   ...instanceMutations(clients),
@@ -213,6 +218,7 @@ export const createAwsQueries = (
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...manifestQueries(clients),
+  ...objectSourceQueries(clients),
   ...renderedResourceQueries(clients),
   ...planQueries(planStore(clients.s3, settings.bucket)),
   ...servicesRecordQueries(clients),

@@ -42,6 +42,8 @@ import { healthQueries } from './zone/health-queries.ts';
 import { kubernetesObjectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from './node/control-plane-queries.ts';
 import { nodeQueries } from './node/node-queries.ts';
+import { objectRestoreMutations } from './objects/restore-mutations.ts';
+import { objectRestoreQueries } from './objects/restore-queries.ts';
 import { userObjectQueries } from './objects/user-object-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
 import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
@@ -84,6 +86,7 @@ export const createZoneActivities = (
     ),
     ...asReadOnlyActivities({
       ...createZoneQueries(access),
+      ...objectRestoreQueries(access.kubernetes, access.backups),
       ...storedResourceQueries(access.kubernetes, access.backups.s3),
     }),
   };
@@ -110,6 +113,7 @@ export const createZoneMutations = ({
   ...etcdUpkeepMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
   ...initialResourceMutations(kubernetes),
   ...drainMutations({ kubernetes, discovery }),
+  ...objectRestoreMutations(kubernetes, backups),
   ...probePodMutations(kubernetes),
   ...restoreMutations(etcd),
   ...secretMutations(kubernetes, etcd),

@@ -14,7 +14,10 @@ export { nodeJoin as NodeJoin } from './node/node-join.ts';
 export { nodeRemove as NodeRemove } from './node/node-remove.ts';
 export { nodeReplace as NodeReplace } from './node/node-replace.ts';
 export { promoteZone as PromoteZone } from './zone/promote-zone.ts';
-export { inspectUserObjects as ListUserObjects } from './objects/inspect.ts';
+export {
+  inspectUserObjects as ListUserObjects,
+  planObjectRestore as PlanObjectRestore,
+} from './objects/inspect.ts';
 export { restoreObjects as RestoreObjects } from './objects/restore-objects.ts';
 export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-service-update.ts';
 export { labelNode as LabelNode } from './node/label-node.ts';

@@ -137,7 +137,7 @@ export async function runQueryWorkflow<T>(
  * Queries are workflows because that is the simplest way to reach a zone's Temporal worker, and the only way while the
  * zone's lock manager is busy or absent.
  */
-async function deleteQueryWorkflow(client: Client, workflowId: string): Promise<void> {
+export async function deleteQueryWorkflow(client: Client, workflowId: string): Promise<void> {
   const { namespace } = client.options;
   await client.workflowService.deleteWorkflowExecution({ namespace, workflowExecution: { workflowId } });
 }

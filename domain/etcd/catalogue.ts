@@ -63,7 +63,8 @@ export async function readBackups(store: BackupStore, zone: string, now: number)
   const prefix = backupsPrefix(zone);
   const objects = await store.list(prefix);
   const folders = Map.groupBy(
-    objects.filter(({ key }) => key.includes('/', prefix.length)),
+    // A folder that starts with a dot is not a backup: see `borrowedBackupsPrefix`.
+    objects.filter(({ key }) => key.includes('/', prefix.length) && key[prefix.length] !== '.'),
     ({ key }) => key.slice(prefix.length).split('/')[0] ?? '',
   );
   const all = await Promise.all(

@@ -47,9 +47,9 @@ export const OTHER_ZONE_NOTES: readonly string[] = [
   'Services get new cluster IPs and load balancers, and service account tokens are issued again',
 ];
 
-/** What a plan says about a restore with `isolated`. */
+/** What a plan says about a restore with `isolated`. `isolation.ts` has the rules. */
 export const ISOLATION_NOTES: readonly string[] = [
-  'left out: PersistentVolumes, Ingresses, Gateway API routes, custom resources, admission webhooks and Jobs',
-  'disarmed: LoadBalancer Services become ClusterIP Services, external-dns and IAM role annotations are removed, CronJobs are suspended, and claims stay unbound',
-  'restored workloads run with their real Secrets and can reach the internet through the NAT gateway, including any database or API that those Secrets open',
+  'left out: PersistentVolumes, Ingresses, custom resources, admission webhooks, Jobs, objects that hold an AWS access key, workloads on the host network, and known DNS and cloud controllers such as external-dns',
+  'disarmed: LoadBalancer Services become ClusterIP Services, external-dns and IAM role annotations are removed, CronJobs are suspended, and claims get empty volumes that are deleted with the zone',
+  'the other workloads run with their real Secrets and can reach the internet, including any database or API that those Secrets open',
 ];

@@ -20,6 +20,13 @@ export const objectRestoreFields = {
   isolated: z.boolean().optional(),
 };
 
+/** What the plan of a restore depends on. */
+export const objectRestoreRequest = z.strictObject({
+  zone: zoneOperationInput.shape.zone,
+  bucket: zoneOperationInput.shape.bucket,
+  ...objectRestoreFields,
+});
+
 export const objectOperations = {
   RestoreObjects: {
     summary: 'Restore Kubernetes objects from a proven backup into a running zone',

@@ -34,7 +34,8 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
     ...createZoneActivities(access, { ...settings, permits }),
   };
   const queries = { ...createAwsQueries(clients, {}, settings), ...createZoneQueries(access) };
-  const isQuery = ([name]: [string, unknown]) => name in queries || /\.(describe|ready)$/.test(name);
+  const isQuery = ([name]: [string, unknown]) =>
+    name in queries || name === 'objects.plan' || /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {
     queries: Object.fromEntries(entries.filter(isQuery)),

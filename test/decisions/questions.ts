@@ -14,6 +14,7 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   canary: { choices: ['continue', 'roll-back'], default: 'roll-back' },
   'lost-pods': { choices: ['delete', 'abort'], default: 'abort' },
   drain: { choices: ['wait', 'skip-budgets', 'terminate', 'abort'], default: 'abort' },
+  'refused-objects': { choices: ['retry', 'continue', 'stop'], default: 'stop' },
   released: { choices: ['wait', 'leave'], default: 'leave' },
   destroy: { choices: ['approve', 'keep', 'roll-back'], default: 'keep' },
   'no-safety-backup': { choices: ['restore', 'abort'], default: 'abort' },

@@ -1,10 +1,123 @@
-/** RestoreObjects: restores Kubernetes objects from a proven backup into a running zone. */
+/**
+ * RestoreObjects: restores Kubernetes objects from a proven backup into a running zone.
+ *
+ * 1. Check the backup, and have the border compare it with the zone. That comparison is the plan.
+ * 2. If the plan overwrites anything, take and prove a safety backup. Undo, until it is proven: delete it.
+ * 3. Have the border write the objects. There is no undo: restoring the safety backup brings back what was overwritten.
+ * 4. If the zone refused objects, ask whether to try them again, continue without them or stop.
+ *
+ * Steps 1 and 3 each copy another zone's backup for the border, and delete the copy however they end.
+ */
 import { ApplicationFailure } from '@temporalio/workflow';
-import type { RestoreObjectsResult } from '../../domain/objects/summary.ts';
-import { operations } from '../../domain/operations.ts';
+import type { WriteOutcome } from '../../activities/objects/write.ts';
+import { truncateMiddle } from '../../domain/failures/failure.ts';
+import { skippedCount, type ObjectRestorePlan } from '../../domain/objects/plan.ts';
+import type { ObjectSource } from '../../domain/objects/source.ts';
+import { objectListText, type ObjectList, type RestoreObjectsResult } from '../../domain/objects/summary.ts';
+import { operations, type InputOf } from '../../domain/operations.ts';
+import { exemptBackupFromRollback, takeBackup } from '../etcd/etcd-backup-restore.ts';
+import { requireActiveZone, verifyBackupByRestoring } from '../etcd/proof.ts';
+import { obtainPlanApproval } from '../runtime/approval.ts';
+import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
+import { checkSource, withBackupOnBorder } from './source.ts';
+
+type Input = InputOf<'RestoreObjects'>;
 
 export const restoreObjects = (raw: unknown): Promise<RestoreObjectsResult> =>
-  runOperation(operations.RestoreObjects, raw, () => {
-    throw ApplicationFailure.nonRetryable('Cannot restore objects: this is not implemented yet', 'Conflict');
+  runOperation(operations.RestoreObjects, raw, async (operation, input) => {
+    const { zone, sourceZone = zone, backup, namespace } = input;
+    const source = await checkSource(input);
+    const plan = await makePlanOnBorder(operation, input, source);
+    const what = `create ${plan.created.count} and overwrite ${plan.overwritten.count} objects in ${zone}, from ${backup}`;
+    await obtainPlanApproval(operation, plan.hash, what);
+    const safety = plan.overwritten.count === 0 ? undefined : await takeSafetyBackup(operation, input);
+    const wayBack = safety === undefined ? '' : ` (backup ${safety} has their previous state)`;
+    operation.commit(`some objects may have been restored${wayBack}`);
+    const outcome = await writeUntilAccepted(operation, input, source, plan);
+    return {
+      zone,
+      sourceZone,
+      backup,
+      ...(namespace === undefined ? {} : { namespace }),
+      ...outcome,
+      unchanged: plan.unchanged.count,
+      skipped: skippedCount(plan),
+      ...(safety === undefined ? {} : { safety }),
+    };
   });
+
+const onBorder = ({ zone, limitMs }: Input, what: string): OperationWaitOptions => ({
+  what,
+  zone,
+  giveUpMs: limitMs,
+  attemptMs: limitMs,
+});
+
+/** A failure ends the operation without a question, as it does for every other plan. */
+const makePlanOnBorder = (
+  operation: Operation,
+  input: Input,
+  source: ObjectSource,
+): Promise<ObjectRestorePlan> =>
+  withBackupOnBorder(input, source, (backup) =>
+    operation.waitOrThrow['objects.plan'](
+      { ...backup, zone: input.zone },
+      { ...onBorder(input, 'the border to compare the backup with the zone'), then: 'the operation fails' },
+    ),
+  );
+
+/** Returns the backup's name. Retention does not run, since it could delete the backup that is being restored. */
+async function takeSafetyBackup(operation: Operation, { zone, bucket, limitMs }: Input): Promise<string> {
+  const backup = operation.id;
+  await takeBackup(operation, await requireActiveZone(operation, bucket, zone), bucket, limitMs);
+  await operation.askOnFailure('proof', () =>
+    operation.asStep(
+      'proof',
+      () => verifyBackupByRestoring(operation, { bucket, zone, backup }, limitMs),
+      'proving the safety backup',
+    ),
+  );
+  exemptBackupFromRollback(operation);
+  return backup;
+}
+
+/** @throws {ApplicationFailure} `GateFailed` if the zone refuses objects, unless the user does without them */
+async function writeUntilAccepted(
+  operation: Operation,
+  input: Input,
+  source: ObjectSource,
+  { writes }: ObjectRestorePlan,
+): Promise<WriteOutcome> {
+  const write = (): Promise<WriteOutcome> =>
+    withBackupOnBorder(input, source, (backup) =>
+      operation.waitOrThrow['objects.restore'](
+        { ...backup, operation: operation.id, writes },
+        onBorder(input, 'the border to restore the objects'),
+      ),
+    );
+  for (let round = 1; ; round++) {
+    const outcome = await operation.askOnFailure('objects', () =>
+      operation.asStep('objects', write, 'restoring the objects'),
+    );
+    if (outcome.failed.count === 0) return outcome;
+    if ((await askAboutRefusals(operation, outcome.failed, round)) === 'continue') return outcome;
+  }
+}
+
+async function askAboutRefusals(operation: Operation, failed: ObjectList, round: number): Promise<string> {
+  const problem = `Cannot restore ${failed.count} of the objects: ${objectListText(failed, '; ')}`;
+  operation.status.step('objects', { state: 'failed', error: problem });
+  const choice =
+    operation.onFailure === 'ask'
+      ? await operation.ask({
+          id: `refused-objects-${round}`,
+          text: `${truncateMiddle(problem, 1_400)}. Try them again, continue without them, or stop?`,
+          choices: ['retry', 'continue', 'stop'],
+          default: 'stop',
+        })
+      : 'stop';
+  if (choice === 'stop') throw ApplicationFailure.nonRetryable(problem, 'GateFailed');
+  if (choice === 'continue') operation.status.step('objects', { state: 'done' });
+  return choice;
+}

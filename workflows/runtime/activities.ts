@@ -24,6 +24,7 @@ const MUTATING_WAITS = [
   'etcd.restored',
   'etcd.snapshot',
   'node.drain',
+  'objects.restore',
   'pod.answers',
   'secrets.probe',
   'secrets.rewrite',

@@ -10,6 +10,7 @@ import {
   commandAction,
   type Output,
 } from '../../terminal/output.ts';
+import type { RestoreObjectsOptions } from '../../requests/restore-objects.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 
@@ -70,11 +71,32 @@ export function addEtcdCommands(program: CliCommand): void {
       .command('restore')
       .argument('<zone>', ZONE)
       .argument('<backup>', BACKUP)
-      .description("restore a zone's etcd from a proven backup, on a new director")
+      .option('--namespace <name>', 'restore only the objects of this namespace, into the running zone')
+      .option(
+        '--all-namespaces',
+        'restore the objects of all namespaces, and cluster-scoped ones, into the running zone',
+      )
+      .option(
+        '--from-zone <zone>',
+        'take the objects from a backup of this zone, which need not exist any more',
+      )
+      .description("restore a zone's etcd from a proven backup, or only its Kubernetes objects")
       .example('etcd restore zone03 latest --plan', 'Preview the restore')
-      .example('etcd restore zone03 latest', 'Restore the latest proven backup'),
-    async (sources, zone: string, selector: string) =>
-      (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(sources, zone, selector),
+      .example('etcd restore zone03 latest', 'Restore the latest proven backup')
+      .example('etcd restore zone03 latest --namespace shop', 'Restore one namespace')
+      .example(
+        'etcd restore zone04 latest --namespace shop --from-zone zone03',
+        'Copy a namespace from another zone',
+      ),
+    async (sources, zone: string, selector: string, options: RestoreObjectsOptions) =>
+      (options.namespace ?? options.allNamespaces ?? options.fromZone) === undefined
+        ? (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(sources, zone, selector)
+        : (await import('../../requests/restore-objects.ts')).prepareRestoreObjects(
+            sources,
+            zone,
+            selector,
+            options,
+          ),
   );
 }
 

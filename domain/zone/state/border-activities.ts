@@ -53,6 +53,8 @@ const CHANGES: readonly Change[] = [
       'etcd.disarm',
       'etcd.usage',
       'objects.ofUsers',
+      'objects.plan',
+      'objects.restore',
       'resources.apply',
       'resources.ready',
       'secrets.probe',

@@ -68,6 +68,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING },
   ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'] },
+  RestoreObjects: { fenced: true, activities: ['objects.plan', 'objects.restore'] },
   EtcdRestore: {
     fenced: true,
     activities: ['etcd.answers', 'nodes.ready', 'restored.add', 'restored.forget', 'services.projected'],

@@ -1,0 +1,193 @@
+/** Writes the objects of an approved plan to the running zone. A repeated attempt skips what is already written. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inflateRawSync } from 'node:zlib';
+import pMap from 'p-map';
+import { ZonewrightError } from '../../domain/errors.ts';
+import {
+  kindOf,
+  managersOf,
+  withAnnotations,
+  withMetadata,
+  type ClusterObject,
+  type OwnerReference,
+} from '../../domain/objects/object.ts';
+import { ownersToRestore } from '../../domain/objects/order.ts';
+import { ACTIONS, type Action, type ApprovedWrites } from '../../domain/objects/plan.ts';
+import { asUpdateOf, portableFormOf, RESTORED_BY_ANNOTATION } from '../../domain/objects/portable.ts';
+import { isFromZoneFile } from '../../domain/objects/selection.ts';
+import { objectListOf, type ObjectList } from '../../domain/objects/summary.ts';
+import { askingForNewVolume, claimOfVolume } from '../../domain/objects/volumes.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import type { CollectionClient, ResourceType } from '../cloud/kubernetes/collections.ts';
+import type { BackupObjects, Candidate } from './backup-objects.ts';
+import { matchesCandidate } from './compare.ts';
+import { refusalOf, type Refusal } from './refusals.ts';
+
+export interface WriteOutcome {
+  readonly created: number;
+  readonly overwritten: number;
+  /** Each entry names an object and says why it was not written. */
+  readonly failed: ObjectList;
+}
+
+export interface WriteOptions {
+  /** The id of the operation. */
+  readonly operation: string;
+  readonly signal: AbortSignal;
+  readonly onProgress?: (written: number) => void;
+  /** The pauses before the objects that were refused for a passing reason are tried again. */
+  readonly retryDelaysMs?: readonly number[];
+}
+
+interface Write extends Candidate {
+  readonly action: Action;
+}
+
+interface Writer {
+  readonly api: CollectionClient;
+  readonly operation: string;
+  /** The backup's objects by their uid in the backup, to find the owners of others. */
+  readonly byUid: ReadonlyMap<string | undefined, Candidate>;
+  /** The names of the objects that are not written yet. */
+  readonly pending: ReadonlySet<string>;
+  readonly types: readonly ResourceType[];
+}
+
+/** Long enough for a new definition to be served, and for a restored webhook server to start. */
+const RETRY_DELAYS_MS = [1_000, 2_000, 4_000, 8_000, 15_000, 30_000];
+/** Statuses that say that the object itself is wrong. 412 stands for a change that the plan did not foresee. */
+const FINAL_STATUSES = [400, 412, 413, 422];
+
+export async function writeObjects(
+  api: CollectionClient,
+  backup: BackupObjects,
+  approved: ApprovedWrites,
+  { operation, signal, onProgress, retryDelaysMs = RETRY_DELAYS_MS }: WriteOptions,
+): Promise<WriteOutcome> {
+  const writes = approvedWrites(backup, approved);
+  const pending = new Set(writes.map(({ name }) => name));
+  const byUid = new Map(backup.candidates.map((candidate) => [candidate.original.metadata.uid, candidate]));
+  const writer: Writer = { api, operation, byUid, pending, types: await api.types() };
+  const refusals = new Map<string, Refusal>();
+  const tryWrite = async (write: Write): Promise<void> => {
+    const refusal = await writeOne(writer, write).catch(refusalOf);
+    if (refusal === undefined) pending.delete(write.name);
+    else refusals.set(write.name, refusal);
+    onProgress?.(writes.length - pending.size);
+  };
+  for (const delayMs of [0, ...retryDelaysMs]) {
+    const open = writes.filter(
+      ({ name }) => pending.has(name) && !FINAL_STATUSES.includes(refusals.get(name)?.status ?? 0),
+    );
+    if (open.length === 0) break;
+    await sleep(delayMs, undefined, { signal });
+    for (const batch of Map.groupBy(open, (write) => write.batch).values())
+      await pMap(batch, tryWrite, BOUNDED_CONCURRENCY);
+  }
+  const written = writes.filter(({ name }) => !pending.has(name));
+  const created = written.filter(({ action }) => isCreation(action)).length;
+  const failures = [
+    ...[...pending].map((name) => `${name} (${refusals.get(name)?.text})`),
+    ...backup.unreadable.map((kind) => `any ${kind} (cannot be read from the backup)`),
+  ];
+  return { created, overwritten: written.length - created, failed: objectListOf(failures, 4_000) };
+}
+
+const isCreation = (action: Action): boolean => action === 'create' || action === 'createEmpty';
+
+function approvedWrites({ candidates, listing }: BackupObjects, approved: ApprovedWrites): Write[] {
+  if (listing !== approved.listing)
+    throw new ZonewrightError(
+      'GateFailed',
+      'Cannot run the plan: the objects read from the backup differ from those that were planned',
+    );
+  const actions = inflateRawSync(Buffer.from(approved.actions, 'base64')).toString();
+  const byLetter = new Map<string | undefined, Action>(
+    Object.entries(ACTIONS).map(([action, letter]) => [letter, action as Action]),
+  );
+  return candidates
+    .map((candidate, at): Write => {
+      const action = byLetter.get(actions[at]) ?? 'none';
+      const wanted = action === 'createEmpty' ? askingForNewVolume(candidate.wanted) : candidate.wanted;
+      return { ...candidate, wanted, action };
+    })
+    .filter(({ action }) => action !== 'none');
+}
+
+const unforeseen = (text: string): Refusal => ({ status: 412, text });
+
+async function writeOne(writer: Writer, write: Write): Promise<Refusal | undefined> {
+  const { api, operation } = writer;
+  const { type, action } = write;
+  const wanted = withAnnotations(write.wanted, { [RESTORED_BY_ANNOTATION]: operation });
+  const live = await api.read(type, wanted.metadata);
+  if (live === undefined)
+    return action === 'rebind'
+      ? unforeseen('it was deleted after the plan was made')
+      : create(writer, write, wanted);
+  if (live.metadata.annotations?.[RESTORED_BY_ANNOTATION] === operation)
+    return restoreFieldManagers(api, write, live);
+  if (live.metadata.deletionTimestamp !== undefined)
+    return { status: 409, text: 'it is still being deleted' };
+  if (action === 'rebind') return rebind(writer, write, live);
+  if (matchesCandidate(live, write)) return undefined;
+  // The controller manager adds an empty "default" ServiceAccount to a namespace as soon as that is created.
+  const isEmptyAccount = kindOf(type) === 'ServiceAccount' && managersOf(live).length === 0;
+  if (isCreation(action) && !isEmptyAccount)
+    return unforeseen('it was created after the plan was made, and is not overwritten');
+  if (action !== 'replace')
+    return restoreFieldManagers(api, write, await api.update(type, asUpdateOf(live, wanted)));
+  // Delete only what the API server would accept again. It validates before it finds that the name is taken.
+  const refusal = await api.create(type, wanted, { dryRun: true }).then(() => undefined, refusalOf);
+  if (refusal !== undefined && refusal.status !== 409) return refusal;
+  await api.remove(type, live);
+  return create(writer, write, wanted);
+}
+
+async function create(writer: Writer, write: Write, wanted: ClusterObject): Promise<Refusal | undefined> {
+  const { api, byUid, pending, types } = writer;
+  const ownerReferences: OwnerReference[] = [];
+  for (const reference of ownersToRestore(write.original)) {
+    const owner = byUid.get(reference.uid);
+    if (owner !== undefined && owner.batch < write.batch && pending.has(owner.name))
+      return { status: 404, text: `its owner ${owner.name} is not restored` };
+    const type = owner?.type ?? types.find((one) => kindOf(one) === kindOf(reference));
+    const found =
+      type && (await api.read(type, { name: reference.name, namespace: wanted.metadata.namespace }));
+    // A reference to an owner that does not exist would make the garbage collector delete the object.
+    if (found?.metadata.uid !== undefined) ownerReferences.push({ ...reference, uid: found.metadata.uid });
+  }
+  return restoreFieldManagers(
+    api,
+    write,
+    await api.create(write.type, withMetadata(wanted, { ownerReferences })),
+  );
+}
+
+async function rebind(
+  { api, operation }: Writer,
+  { type, original }: Write,
+  live: ClusterObject,
+): Promise<Refusal | undefined> {
+  if (claimOfVolume(live) !== claimOfVolume(original)) return unforeseen('another claim has taken it');
+  const released = withAnnotations(portableFormOf(live), { [RESTORED_BY_ANNOTATION]: operation });
+  await api.update(type, asUpdateOf(live, released));
+  return undefined;
+}
+
+/**
+ * Gives the fields back to their managers in the backup. Otherwise their next server-side apply would conflict with the
+ * restore, and an object of the zone file would count as a user's.
+ */
+async function restoreFieldManagers(
+  api: CollectionClient,
+  { type, original, action }: Write,
+  written: ClusterObject,
+): Promise<undefined> {
+  const managedFields =
+    original.metadata.managedFields?.filter(({ subresource }) => subresource !== 'status') ?? [];
+  const matters = isFromZoneFile(original) || managedFields.some(({ operation }) => operation === 'Apply');
+  if (matters && action !== 'rebind' && managersOf(written).includes('zonewright-restore'))
+    await api.patch(type, written, { metadata: { managedFields } });
+  return undefined;
+}
