@@ -52,8 +52,10 @@ test('the table has the activities that the borders of each release really serve
   );
 });
 
-test('no operation needs more than a border of 0.2.0 serves', () => {
-  const needed = Object.values(BORDER_REQUIREMENTS).flatMap(({ activities = [] }) => activities);
+const TYPES_OF_0_2 = TYPES.filter((type) => sample('0.2.0', 'workflows.txt').includes(`workflow ${type}\n`));
+
+test('no operation of 0.2.0 needs more than a border of 0.2.0 serves', () => {
+  const needed = TYPES_OF_0_2.flatMap((type) => BORDER_REQUIREMENTS[type]?.activities ?? []);
   const served = activitiesServedByBorder('0.2.0');
   assert.deepEqual(
     needed.filter((name) => !served.includes(name)),
@@ -133,8 +135,13 @@ async function allowedOn(release: string, machine: string, tags = tagsOf(release
   return TYPES.filter((_, at) => outcomes[at]?.status === 'fulfilled');
 }
 
-test('a border of 0.2.0 serves every operation', async () => {
-  assert.deepEqual(await allowedOn('0.2.0', 'worker-0'), TYPES);
+test('a border of 0.2.0 serves every operation of 0.2.0, and is too old to restore objects', async () => {
+  const allowed = await allowedOn('0.2.0', 'worker-0');
+  assert.deepEqual(
+    allowed.filter((type) => TYPES_OF_0_2.includes(type)),
+    TYPES_OF_0_2,
+  );
+  assert.ok(allowed.includes('EtcdRestore') && !allowed.includes('RestoreObjects'));
 });
 
 test('a zone of 0.1.0 can be backed up, destroyed and given a new border, but not changed through the old one', async () => {
