@@ -38,9 +38,13 @@ export const EXPECTED_TIME_ZONE = '"UTC" or an IANA time zone, e.g. "Europe/Berl
 export const pickCadence = ({ everyMs, cron, timeZone = 'UTC' }: Cadence): Cadence =>
   cron === undefined ? { everyMs } : { everyMs, cron, timeZone };
 
-/** Formats a cadence: `every 1 h 0 min`, or `at "30 2 * * *" (Europe/Berlin)`. */
+/** Formats a cadence: `every 1 h 0 min`, or `at "30 2 * * *" Europe/Berlin`. */
 export const cadenceText = ({ everyMs, cron, timeZone = 'UTC' }: Cadence): string =>
-  cron === undefined ? `every ${formatDuration(everyMs)}` : `at "${cron}" (${timeZone})`;
+  cron === undefined ? `every ${formatDuration(everyMs)}` : `at "${cron}" ${timeZone}`;
+
+/** Formats a schedule: `backup-zone03 (EtcdBackupRestore every 1 h 0 min, paused)`. */
+export const scheduleText = (schedule: Pick<ScheduleSummary, 'id' | 'type' | 'paused'> & Cadence): string =>
+  `${schedule.id} (${schedule.type} ${cadenceText(schedule)}${schedule.paused ? ', paused' : ''})`;
 
 /** A schedule as commands show it. */
 export interface ScheduleSummary extends Cadence {
@@ -51,7 +55,16 @@ export interface ScheduleSummary extends Cadence {
   readonly note: string;
   readonly next: string | null;
   /** The operations that the schedule started most recently, latest first. */
-  readonly recent: readonly { readonly operation: string; readonly at: string }[];
+  readonly recent: readonly ScheduledRun[];
+}
+
+export interface ScheduledRun {
+  readonly operation: string;
+  readonly at: string;
+  /** The operation's state, as in `op list`. Absent if Temporal no longer has the operation. */
+  readonly state?: string;
+  /** Why the operation failed, timed out or was terminated. */
+  readonly error?: string;
 }
 
 /** A schedule with its input and its counts of started, skipped and missed runs. */
@@ -86,7 +99,7 @@ export const storedScheduleSchema = z.object({
 export type StoredSchedule = z.output<typeof storedScheduleSchema>;
 
 /** The fields of Temporal's description of a schedule that the zone store keeps. */
-interface DescribedSchedule {
+export interface DescribedSchedule {
   readonly scheduleId: string;
   readonly memo?: Readonly<Record<string, unknown>> | undefined;
   readonly spec: {

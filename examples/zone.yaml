@@ -45,6 +45,11 @@ workers:
       example.com/pool: general
   # - { instanceType: r6i.large, count: 1, pods: false } # gets a DNS name and is monitored, but runs no pods
 
+backups: # scheduled etcd backups: docs/backups.md
+  cron: '30 2 * * *' # or an interval, such as "every: 1h"
+  # timeZone: Europe/Berlin # default: UTC
+  # keep: { daily: 14, monthly: 12 }
+
 # api: { by: load-balancer, from: [192.0.2.0/24] } # kubectl without a tunnel
 # tags: { team: platform } # added to every AWS resource that supports tags
 

@@ -1,18 +1,23 @@
 import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import {
+  pickCadence,
   storedSchedule,
+  type ScheduledRun,
   type StoredSchedule,
   type ScheduleDetails,
   type ScheduleSummary,
 } from '../../domain/schedules.ts';
+import { UnknownOperation } from './describe.ts';
+import { describeOperation } from './operations.ts';
+import { waitForOperationEnd } from './outcome.ts';
 
 /** The memo that marks a Temporal schedule as zonewright's. */
 interface ScheduleMemo {
   readonly zonewright: Pick<StoredSchedule, 'type' | 'zone' | 'everyMs'>;
 }
 
-/** Lists zonewright's schedules, sorted by id. */
+/** Lists zonewright's schedules, sorted by id. Their recent runs have no outcomes: see `withRunOutcomes`. */
 export async function listSchedules(client: Client): Promise<ScheduleSummary[]> {
   const found: ScheduleSummary[] = [];
   for await (const { scheduleId, memo } of client.schedule.list()) {
@@ -22,6 +27,30 @@ export async function listSchedules(client: Client): Promise<ScheduleSummary[]> 
     if (described) found.push(summaryOf(described));
   }
   return found.toSorted((a, b) => a.id.localeCompare(b.id));
+}
+
+/** The states that count as failures. A user ended an aborted or cancelled operation. */
+const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
+
+/** Adds the state of each recent run, and the error of each failed one. */
+export const withRunOutcomes = async <S extends ScheduleSummary>(
+  client: Client,
+  schedule: S,
+): Promise<S> => ({
+  ...schedule,
+  recent: await Promise.all(schedule.recent.map((run) => withOutcome(client, run))),
+});
+
+async function withOutcome(client: Client, run: ScheduledRun): Promise<ScheduledRun> {
+  try {
+    const { id, runId, state } = await describeOperation(client, run.operation);
+    if (!FAILED.includes(state)) return { ...run, state };
+    const { failure } = await waitForOperationEnd(client, id, runId);
+    return { ...run, state, error: failure?.message ?? state };
+  } catch (error) {
+    if (error instanceof UnknownOperation) return run;
+    throw error;
+  }
 }
 
 const isOurs = (memo: unknown): memo is ScheduleMemo =>
@@ -50,13 +79,13 @@ export async function describeSchedule(client: Client, id: string): Promise<Sche
 }
 
 function summaryOf(described: ScheduleDescription): ScheduleSummary {
-  const { id, type, zone, everyMs, paused, note } = storedSchedule(described);
+  const { id, type, zone, paused, note, ...cadence } = storedSchedule(described);
   const { state, info } = described;
   return {
     id,
     type,
     zone,
-    everyMs,
+    ...pickCadence(cadence),
     paused,
     note,
     next: state.paused ? null : (info.nextActionTimes[0]?.toISOString() ?? null),

@@ -86,6 +86,10 @@ director: # control-plane nodes
 workers:
   - instanceType: t3.medium
     count: 2
+
+backups: # scheduled etcd backups
+  every: 1h # or "cron", with an optional "timeZone"
+  keep: { last: 3, hourly: 24, daily: 7, weekly: 4 } # "monthly" is also available
 `;
 }
 

@@ -1,5 +1,5 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { formatDuration } from '../../domain/durations.ts';
+import { scheduleText } from '../../domain/schedules.ts';
 import type { AdoptionPlan, AdoptionProblem } from '../../domain/zone/operations/adopt.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
@@ -45,10 +45,7 @@ function planText(found: AdoptionPlan): string {
     watch === null
       ? 'no zone watch to restore: automatic machine replacement was off'
       : `watch to restore: ${autoReplaceRulesText(watch)}`,
-    ...schedules.map(
-      ({ id, type, everyMs, paused }) =>
-        `schedule to restore: ${id} (${type} every ${formatDuration(everyMs)}${paused ? ', paused' : ''})`,
-    ),
+    ...schedules.map((schedule) => `schedule to restore: ${scheduleText(schedule)}`),
     ...(found.unreadable ?? []).map((error) => `schedule that cannot be restored: ${error}`),
   ].join('\n');
 }

@@ -9,6 +9,7 @@ import {
   uncheckedDnsRecordsWarning,
   type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
+import { deletedSchedulesText, tryListScheduleIds } from '../schedules/zone-schedules.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
@@ -32,9 +33,10 @@ export async function prepareDestroyZone(
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is already destroyed`);
   const uncheckedNote = uncheckedDnsRecordsWarning(zone, await assertNoDnsPointsAtZone(context, manifest));
-  const [services, inCluster] = await Promise.all([
+  const [services, inCluster, schedules] = await Promise.all([
     servicesIn(context, manifest),
     tryListClusterResources(sources, zone),
+    tryListScheduleIds(sources, zone),
   ]);
   const layers = zoneDeletionBatches(manifest);
   const parts = layers.flat();
@@ -45,10 +47,11 @@ export async function prepareDestroyZone(
     question: `Destroy zone ${domain} and its ${parts.length} resources?`,
     plan: [
       formatDeletionTable(layers),
+      deletedSchedulesText(schedules),
       ...describeZoneDestructionImpact(manifest, services, inCluster),
       ...(uncheckedNote === undefined ? [] : [uncheckedNote]),
     ].join('\n'),
-    document: { zone, hash, layers, services, inCluster: inCluster ?? null },
+    document: { zone, hash, layers, services, inCluster: inCluster ?? null, schedules: schedules ?? null },
     hash,
     input: { zone, environment, bucket: context.store.bucket },
     done: ({ removed, left }) =>

@@ -1,13 +1,14 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { planRetention, retentionRulesText, type Retention } from '../../domain/etcd/retention.ts';
 import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import { cadenceText, type Cadence } from '../../domain/schedules.ts';
 import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
-import { formatDuration, formatMegabytes, formatTable } from '../terminal/output.ts';
+import { formatMegabytes, formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-export interface BackupOptions {
+export interface BackupOptions extends Pick<Cadence, 'cron' | 'timeZone'> {
   /** New retention rules for the zone. Omitted rules keep their current values. */
   readonly rules?: Partial<Retention>;
   /** The interval between backups in milliseconds, if they are to be scheduled. */
@@ -22,7 +23,7 @@ export interface BackupOptions {
 export async function prepareEtcdBackup(
   { context }: RequestDependencies,
   name: string,
-  { rules = {}, everyMs }: BackupOptions = {},
+  { rules = {}, everyMs, ...calendar }: BackupOptions = {},
 ): Promise<OperationRequest<'EtcdBackupRestore'>> {
   const { zone, environment, domain } = await findActiveZone(name, context);
   const [backups, now] = await Promise.all([
@@ -32,7 +33,7 @@ export async function prepareEtcdBackup(
   const hasNewRules = Object.keys(rules).length > 0;
   const next = hasNewRules ? withRetentionRules(now, rules) : now;
   const { keep, remove } = previewRetentionAfterNextBackup(backups, next);
-  const frequency = everyMs === undefined ? 'once' : `every ${formatDuration(everyMs)}`;
+  const frequency = everyMs === undefined ? 'once' : cadenceText({ everyMs, ...calendar });
   const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
   const rows = [
     ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
@@ -43,7 +44,7 @@ export async function prepareEtcdBackup(
     id: `backup-${zone}`,
     question: `Back up etcd of ${domain}?`,
     plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${retentionRulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
-    document: { zone, everyMs: everyMs ?? null, rules: next.rules, keep, remove },
+    document: { zone, everyMs: everyMs ?? null, ...calendar, rules: next.rules, keep, remove },
     ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
     // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
     hash: JSON.stringify(next.rules),

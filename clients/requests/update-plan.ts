@@ -5,6 +5,7 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
 import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { directorsWithoutSecretsKey } from '../../domain/zone/operations/encrypt-secrets.ts';
+import { backupsChangeLines } from '../../domain/zone/operations/backup-settings.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
@@ -41,6 +42,7 @@ export function updatePlanText(
     `${domain}, plan ${hash.slice(0, 12)}`,
     ...(summarizeUpdatePlan(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
     ...(plan.watch === undefined ? [] : [`from now on ${plan.watch}`]),
+    ...backupsChangeLines(plan.backups ?? {}),
     ...(plan.tags === undefined ? [] : [`tags: ${labelsText(plan.tags)}`]),
     ...plan.labels.map(({ machine, labels }) => `labels of ${machine}: ${labelsText(labels)}`),
     ...rules.flatMap((one) => [

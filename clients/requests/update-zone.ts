@@ -121,7 +121,7 @@ function requestOf(
   const { rules, moves, hash } = plan;
   const hasNoResourceChanges =
     rules.length + moves.length + plan.labels.length === 0 &&
-    (plan.watch ?? plan.tags ?? plan.encryption) === undefined;
+    (plan.watch ?? plan.backups ?? plan.tags ?? plan.encryption) === undefined;
   const machines = hasNoResourceChanges
     ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
     : updatePlanText(plan, manifest, consequences);

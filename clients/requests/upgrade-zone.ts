@@ -9,10 +9,12 @@ import {
   type ClusterResources,
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
+import { planCarryOver, type ZoneAutomation } from '../../domain/zone/operations/carry-over.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { carryOverLines, deletedSchedulesText, readZoneAutomation } from '../schedules/zone-schedules.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { findDnsNamesPointingAtZone, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
@@ -63,6 +65,7 @@ export async function prepareUpgradeZone(
     sources,
     manifest.zone,
   );
+  const automation = await readZoneAutomation(sources, manifest.zone);
   const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneLiveState> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await listRecordSets(aws, hostedZoneId);
@@ -73,6 +76,7 @@ export async function prepareUpgradeZone(
       sets,
       led: dnsRecords,
       inCluster,
+      automation,
     };
   });
   const { names = [] } = context.environment;
@@ -102,6 +106,8 @@ function requestOf(
   const given = { spec: zoneSpecSchema.parse(spec), facts: zoneFactsSchema.parse(facts) };
   const plan = planUpgrade(old, { ...given, ...settings }, nodeUserData);
   const deletions = zoneDeletionBatches(old.manifest);
+  const carried = planCarryOver(old.manifest, old.automation, given.spec);
+  const schedules = old.automation.schedules.map(({ id }) => id);
   return operationRequest({
     type: 'UpgradeZone',
     id: `upgrade-${zone}`,
@@ -109,8 +115,12 @@ function requestOf(
     plan: [
       creation.plan.trimEnd(),
       changesText(plan, environment, old),
+      carryOverLines(zone, carried, given.spec).join('\n'),
       `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${formatDeletionTable(deletions)}`,
-      describeZoneDestructionImpact(old.manifest, plan.services, old.inCluster).join('\n'),
+      [
+        deletedSchedulesText(schedules),
+        ...describeZoneDestructionImpact(old.manifest, plan.services, old.inCluster),
+      ].join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
     document: {
@@ -119,6 +129,8 @@ function requestOf(
       destroys: deletions,
       notMoved: notMoved(plan, old.led),
       inCluster: old.inCluster ?? null,
+      carried: { ...carried, watch: carried.watch ?? null },
+      deletedSchedules: schedules,
     },
     ...(creation.picture && { picture: creation.picture }),
     hash: plan.hash,
@@ -183,6 +195,7 @@ export interface OldZoneLiveState {
   readonly led: LiveDnsRecords;
   /** The AWS resources that the old zone's cluster created. Undefined if the zone did not respond. */
   readonly inCluster: ClusterResources | undefined;
+  readonly automation: ZoneAutomation;
 }
 
 /** DNS names that point at the old zone and that the user must move manually. */

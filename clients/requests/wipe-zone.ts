@@ -1,6 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
+import { deletedSchedulesText, tryListScheduleIds } from '../schedules/zone-schedules.ts';
 import { formatTable } from '../terminal/output.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';
@@ -14,13 +15,14 @@ import type { RequestDependencies } from './sources.ts';
  * @throws {ZonewrightError} `Conflict` if the zone still has a manifest that tracks its resources
  */
 export async function prepareWipeZone(
-  { context, temporal }: RequestDependencies,
+  sources: RequestDependencies,
   zone: string,
 ): Promise<OperationRequest<'WipeZone'>> {
   if (!/^zone\d\d$/.test(zone))
     throw new InvalidInput('the name of the zone', [
       { path: 'zone', value: zone, expected: 'the name of a zone, e.g. "zone03"' },
     ]);
+  const { context, temporal } = sources;
   const { bucket } = context.store;
   const environment = context.environment.domain;
   await withAws(context, async (aws) =>
@@ -32,15 +34,20 @@ export async function prepareWipeZone(
   );
   const lost = { zone, environment };
   const found = await queryWipePlan(await temporal(), lost);
+  const schedules = await tryListScheduleIds(sources, zone);
+  const isEmpty = found.count === 0 && !schedules?.length;
   return operationRequest({
     type: 'WipeZone',
     id: `wipe-${zone}`,
     question: `Remove the ${found.count} resources tagged with ${zone}?`,
-    plan: found.count === 0 ? `No resources are tagged with ${zone}` : planText(found),
-    document: { zone, environment, ...found },
+    plan: [
+      found.count === 0 ? `No resources are tagged with ${zone}` : planText(found),
+      ...(isEmpty ? [] : [deletedSchedulesText(schedules)]),
+    ].join('\n'),
+    document: { zone, environment, ...found, schedules: schedules ?? null },
     hash: found.hash,
     input: { ...lost, bucket },
-    ...(found.count === 0 ? { already: { zone, removed: 0 } } : {}),
+    ...(isEmpty ? { already: { zone, removed: 0 } } : {}),
     done: ({ removed }) => `${zone} is wiped: ${removed} removed, nothing is left in AWS`,
   });
 }

@@ -12,7 +12,7 @@ import type { StepView } from '../../domain/explain.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
-import type { ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
+import type { Cadence, ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
 import type { CoreService } from '../../domain/services/spec/core.ts';
 import type { InstanceState } from '../../domain/services/state/instances.ts';
 import type { ConvertedCertificate } from '../../domain/services/spec/pki-catalog.ts';
@@ -51,8 +51,8 @@ export interface Documents {
   'plan/1': object;
   /** `--plan` for a command that runs several operations: one plan for each. */
   'plans/1': { readonly plans: readonly unknown[] };
-  /** `--every`: the schedule that was created or updated. */
-  'scheduled/1': { readonly schedule: string; readonly created: boolean; readonly everyMs: number };
+  /** `--every`, `--cron`: the schedule that was created or updated. */
+  'scheduled/1': { readonly schedule: string; readonly created: boolean } & Cadence;
 
   /** `op list`: the operations that match the filters. */
   'operations/1': { readonly operations: readonly Omit<OperationSummary, 'said'>[] };
@@ -103,6 +103,8 @@ export interface Documents {
     readonly releases?: readonly MachineZonewrightVersion[];
     /** When the zone's certificates expire. An expired one makes `healthy` false. */
     readonly certificates: ZoneCertificates;
+    /** Missing, paused or overdue backups. Warnings change neither `healthy` nor the exit code. */
+    readonly warnings: readonly string[];
   };
   /** `zone watch`: the settings for automatic machine replacement, which are absent after `--end`. */
   'watch/1': AutoReplaceState;

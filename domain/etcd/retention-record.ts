@@ -9,7 +9,7 @@ import { ZonewrightError } from '../errors.ts';
 import { parseStoredJsonText } from '../store/formats.ts';
 import { backupsPrefix } from './backup.ts';
 import type { BackupStore } from './catalogue.ts';
-import { retentionSchema, type Retention } from './retention.ts';
+import { retentionSchema, withRules, type Retention } from './retention.ts';
 
 const pinSchema = z.object({ actor: z.string(), reason: z.string(), at: z.iso.datetime() });
 /** Who pinned a backup, and why. */
@@ -58,7 +58,7 @@ export async function updateRetentionRecord(
 
 export const withRetentionRules = (record: RetentionRecord, rules: Partial<Retention>): RetentionRecord => ({
   ...record,
-  rules: { ...record.rules, ...rules },
+  rules: withRules(record.rules, rules),
 });
 
 /**

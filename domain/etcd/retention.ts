@@ -10,14 +10,25 @@ export const retentionSchema = z.strictObject({
   /** The number of most recent backups to keep, regardless of age. */
   last: count.default(3),
   /**
-   * The number of hours for which the latest backup of each hour is kept. `daily` and `weekly` work the same way.
+   * The number of hours for which the latest backup of each hour is kept. The other periods work the same way.
    * Periods without a backup do not count.
    */
   hourly: count.default(24),
   daily: count.default(7),
   weekly: count.default(4),
+  /** Absent instead of 0, because release 0.2.0 refuses rules that have it. */
+  monthly: count.optional(),
 });
 export type Retention = z.output<typeof retentionSchema>;
+
+export const RETENTION_RULES = retentionSchema.keyof().options;
+export const DEFAULT_RETENTION: Retention = retentionSchema.parse({});
+
+/** Returns `rules` with some of them changed. */
+export function withRules(rules: Retention, changes: Partial<Retention>): Retention {
+  const { monthly = 0, ...others } = { ...rules, ...changes };
+  return monthly === 0 ? others : { ...others, monthly };
+}
 
 /** The rules and pins of a zone. */
 interface RetentionPolicy {
@@ -106,24 +117,22 @@ function keepByRules(
   for (const one of latestFirst.slice(0, rules.last)) keep(one, 'last');
   for (const [rule, bucketOf] of Object.entries(BUCKETS)) {
     const buckets = Map.groupBy(latestFirst, ({ startedAt }) => bucketOf(startedAt));
-    const latest = [...buckets].slice(0, rules[rule as keyof typeof BUCKETS]);
+    const latest = [...buckets].slice(0, rules[rule as keyof typeof BUCKETS] ?? 0);
     for (const [bucket, [first]] of latest) if (first) keep(first, `${rule} ${bucket}`);
   }
 }
 
 /** Rules that keep every backup that either `a` or `b` keeps. */
-export const mergeRetentionRules = (a: Retention, b: Retention): Retention => ({
-  // Keeps the rules of a newer release, so that `planRetention` sees them.
-  ...a,
-  last: Math.max(a.last, b.last),
-  hourly: Math.max(a.hourly, b.hourly),
-  daily: Math.max(a.daily, b.daily),
-  weekly: Math.max(a.weekly, b.weekly),
-});
+export const mergeRetentionRules = (a: Retention, b: Retention): Retention =>
+  // Starting from `a` keeps the rules of a newer release, so that `planRetention` sees them.
+  withRules(
+    a,
+    Object.fromEntries(RETENTION_RULES.map((rule) => [rule, Math.max(a[rule] ?? 0, b[rule] ?? 0)])),
+  );
 
 /** Formats the rules: `last 3, hourly 24, daily 7, weekly 4`. */
-export const retentionRulesText = ({ last, hourly, daily, weekly }: Retention): string =>
-  `last ${last}, hourly ${hourly}, daily ${daily}, weekly ${weekly}`;
+export const retentionRulesText = ({ last, hourly, daily, weekly, monthly }: Retention): string =>
+  `last ${last}, hourly ${hourly}, daily ${daily}, weekly ${weekly}${monthly ? `, monthly ${monthly}` : ''}`;
 
 const BUCKETS = {
   hourly: (at: string) => at.slice(0, 13),
@@ -134,4 +143,5 @@ const BUCKETS = {
     // The epoch began on a Thursday.
     return new Date((day - ((day + 3) % 7)) * DAY).toISOString().slice(0, 10);
   },
+  monthly: (at: string) => at.slice(0, 7),
 } as const;

@@ -118,6 +118,7 @@ test('--sandbox writes no context, and a zone like the demo’s under another na
   for (const field of ['environment', 'region', 'availabilityZones', 'kubernetes', 'border'] as const)
     assert.deepEqual(spec[field], demo[field], field);
   assert.notEqual(spec.zone, demo.zone);
+  assert.ok(spec.backups && demo.backups, 'both schedule backups');
   assert.match(stdout, /sandbox up[^]*ZONEWRIGHT_CONTEXT=sandbox[^]*zone create/);
 });
 

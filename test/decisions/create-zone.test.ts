@@ -34,6 +34,27 @@ decisionTable({ type: 'CreateZone', world: new World(), input }, [
     zone: 'active',
   },
   {
+    when: 'the zone file schedules backups',
+    input: {
+      spec: zoneSpec({ backups: { cron: '0 3 * * *', timeZone: 'Europe/Berlin', keep: { monthly: 6 } } }),
+    },
+    then: 'done',
+    left: PARTS,
+    check: ({ cloud: { changes } }) =>
+      assert.deepEqual(
+        changes.filter((call) => call.endsWith('.set')),
+        ['retention.set', 'schedule.set'],
+      ),
+  },
+  {
+    when: 'the backups cannot be scheduled, and keeps the zone',
+    input: { spec: zoneSpec({ backups: { every: '1h' } }) },
+    answers: { 'schedule.set': fails('CloudRefused') },
+    then: 'CloudRefused',
+    left: PARTS,
+    zone: 'active',
+  },
+  {
     when: 'a user adds the NS records that it shows',
     input: { spec: zoneSpec({ dns: { delegation: 'manual' } }) },
     answers: { 'dns.delegated': inSequence(fails('NotYet'), fails('NotYet'), DEFAULT_REPLY) },

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { fails } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
@@ -9,7 +10,16 @@ const PARTS = world.stepsBelow('').filter((step) => world.manifest?.shared.inclu
 const RESTORED = { then: 'Aborted', changes: ['manifest.hold', 'manifest.note'], zone: 'active' } as const;
 
 decisionTable({ type: 'DestroyZone', world, input: {} }, [
-  { when: 'every step passes', then: 'done', gone: PARTS },
+  {
+    when: 'every step passes',
+    then: 'done',
+    gone: PARTS,
+    check: ({ cloud: { changes } }) =>
+      assert.deepEqual(
+        [changes.indexOf('schedules.remove'), changes.lastIndexOf('schedules.remove')],
+        [1, 1],
+      ),
+  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'another operation holds the manifest',

@@ -132,6 +132,10 @@ export const defaultResponses: Responses = {
     return planAdoption({ ...found, schedules: [] }, remove);
   },
   'schedule.migrate': () => undefined,
+  'schedule.set': nothing,
+  'schedules.remove': nothing,
+  'retention.set': nothing,
+  'zone.carryOver': nothing,
   'zone.revive': () => ({ watched: false, schedules: [] }),
   'zone.wiped': ({ zone, environment }, world) => {
     const left = world.left({ zone, environment }).map(({ id }) => id);

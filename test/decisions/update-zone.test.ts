@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { PlanOf } from '../../domain/resources/index.ts';
+import type { BackupsSpec } from '../../domain/zone/spec/backups.ts';
 import { fails } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
@@ -127,3 +128,40 @@ decisionTable(
     },
   ],
 );
+
+const hourly = { every: '1h', keep: { daily: 14 } };
+const withBackups = (backups?: BackupsSpec) => ({ spec: zoneSpec({ workers: workers(2), backups }) });
+const backedUp = activeZone({ workers: workers(2), backups: hourly });
+const around = (...changes: string[]) => ['manifest.hold', ...changes, 'manifest.specify'];
+
+decisionTable({ type: 'UpdateZone', world: backedUp, input: { imageId } }, [
+  {
+    when: 'the file leaves the backups as they are',
+    input: withBackups(hourly),
+    then: 'done',
+    changes: around(),
+  },
+  {
+    when: 'the file changes the backup interval',
+    input: withBackups({ ...hourly, every: '6h' }),
+    answers: {
+      'schedule.set': ({ schedule }) => (schedule?.cadence.everyMs === 21_600_000 ? {} : fails('Conflict')),
+    },
+    then: 'done',
+    changes: around('schedule.set'),
+  },
+  {
+    when: 'the file removes the backups',
+    input: withBackups(),
+    answers: { 'schedule.set': ({ schedule }) => (schedule === undefined ? {} : fails('Conflict')) },
+    then: 'done',
+    changes: around('retention.set', 'schedule.set'),
+  },
+  {
+    when: 'the schedule cannot be changed, and leaves the change to the next update',
+    input: withBackups({ ...hourly, every: '6h' }),
+    answers: { 'schedule.set': fails('CloudRefused') },
+    then: 'CloudRefused',
+    check: ({ cloud }) => assert.deepEqual(cloud.world.manifest?.spec.backups, hourly),
+  },
+]);

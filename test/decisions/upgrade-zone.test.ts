@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
@@ -34,6 +35,13 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     gone: GONE,
     zone: 'destroyed',
     successor: 'active',
+    check: ({ cloud }) => {
+      const order = ['zone.carryOver', `environment-names.create ${NAMES}`, 'schedules.remove'];
+      assert.deepEqual(
+        cloud.changes.filter((call) => order.includes(call)),
+        order,
+      );
+    },
   },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {

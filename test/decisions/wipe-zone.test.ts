@@ -8,7 +8,7 @@ const world = known.copy();
 world.manifest = undefined;
 
 decisionTable({ type: 'WipeZone', world, input: {} }, [
-  { when: 'every step passes', then: 'done', gone: 'some', changes: ['zone.wiped'] },
+  { when: 'every step passes', then: 'done', gone: 'some', changes: ['schedules.remove', 'zone.wiped'] },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'a resource is never deleted',

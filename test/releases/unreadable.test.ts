@@ -93,7 +93,7 @@ for (const file of ['backup.json', 'snapshot.json', 'proofs/later.json'])
 
 test('retention removes nothing under rules that it cannot read or does not know', async () => {
   const cloud = withOldBackup();
-  amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 12 } });
+  amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0, yearly: 12 } });
   assert.deepEqual(await retain(cloud), { removed: [] });
   const atLeast = { bucket, zone, rules: { last: 1, hourly: 0, daily: 0, weekly: 0 } };
   const retainAtLeast = retentionMutations(cloud.clients)['backup.retainAtLeast'];

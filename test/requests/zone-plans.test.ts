@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
-import type { Client } from '@temporalio/client';
+import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { toRecordSet } from '../../activities/cloud/aws/record-sets.ts';
 import { prepareDestroyZone } from '../../clients/requests/destroy-zone.ts';
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
@@ -63,6 +63,10 @@ function sourcesWith(made?: ClusterResources): RequestDependencies {
     options: {},
     withAbortSignal: (_: AbortSignal, call: () => unknown) => call(),
     workflow: { start: async () => ({ result: async () => made }) },
+    schedule: {
+      list: () => [],
+      getHandle: (id: string) => ({ describe: () => Promise.reject(new ScheduleNotFoundError('none', id)) }),
+    },
     workflowService: { deleteWorkflowExecution: async () => undefined },
   } as unknown as Client;
   const temporal = () => (made ? Promise.resolve(client) : Promise.reject(new Error('connection refused')));
@@ -82,6 +86,7 @@ test('an upgrade with --image copies the old zone under the first free number', 
   });
   assert.notEqual(input.spec.zone, 3);
   assert.match(plan, /^Services: copied from zone03 as they run when the copy starts: web$/m);
+  assert.match(plan, /^Backups: zone\d\d has no backup schedule, like zone03;/m);
   assert.match(plan, /^DNS: no record is moved: .* are hosted elsewhere, .* may point at zone03$/m);
 });
 
@@ -142,6 +147,7 @@ test('a destroy plan lists the stopped services, and which cluster-created resou
 test('a destroy plan says what is unknown if the zone and DNS do not respond', async () => {
   await writeZone();
   const { plan } = await prepareDestroyZone(sourcesWith(), 'zone03');
+  assert.match(plan, /^deletes schedules: all that the zone has;/m);
   assert.match(plan, /^the cluster's load balancers and volumes are unknown/m);
   assert.match(plan, /hosted elsewhere, and DNS does not respond, so any of them may point at zone03$/m);
 });

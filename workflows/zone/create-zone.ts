@@ -7,7 +7,7 @@
  * 4. Wait until the zone's domain is delegated.
  * 5. Launch the machines and create what depends on them. Undo: delete them in reverse order.
  * 6. Run the health checks, apply the initial resources, and mark the zone active.
- * 7. If `selfReplace` is set, commit point: start the ZoneWatch workflow.
+ * 7. Commit point, if the zone file asks for them: start the ZoneWatch workflow, and schedule the backups.
  * 8. In a large zone, join the remaining workers in batches. A failure undoes only the current batch.
  */
 import { ApplicationFailure, patched } from '@temporalio/workflow';
@@ -37,6 +37,7 @@ import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/
 import { applyPlan } from '../runtime/steps.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
 import { createManifestWriter } from '../manifest/manifest.ts';
+import { applyBackupsChange } from './backup-settings.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;
@@ -98,7 +99,7 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   const refs = await applyPlan(operation, machines, { refs: baseRefs, ledger: manifest, inRuns: true });
   const answered = await checkZoneHealth(operation, plan, refs);
   await manifest.close('active');
-  const { selfReplace } = input.spec;
+  const { selfReplace, backups } = input.spec;
   if (selfReplace !== undefined) {
     const watched = { zone, selfReplace, approvedBy: input.actor };
     await operation.passCommitPoint(`${zone} is active`, () =>
@@ -108,6 +109,10 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
       ),
     );
   }
+  if (backups !== undefined)
+    await operation.passCommitPoint(`${zone} is active`, () =>
+      applyBackupsChange(operation, plan, { after: backups }),
+    );
   const borders = publicAddresses(plan, refs);
   const result = { zone, domain, manifestKey: manifestKey(zone), borders, answered };
   const uses = Object.fromEntries([...refs].filter(([step]) => later.needs.includes(step)));

@@ -3,10 +3,10 @@
  *
  * 1. Mark the zone as destroying. Undo: restore its state, as long as nothing has been deleted.
  * 2. Have the cluster delete the load balancers and volumes that its controllers created. No undo.
- * 3. Delete the manifest's resources in reverse dependency order. No undo.
+ * 3. Delete the zone's schedules, then the manifest's resources in reverse dependency order. No undo.
  * 4. Verify that no resource tagged for the zone remains, and mark the zone destroyed.
  */
-import { isCancellation, TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -33,6 +33,9 @@ export interface DestroyZoneResult {
 /** Limit on the resources deleted concurrently, to keep payloads small in a zone of any size. */
 const BATCH = 20;
 
+/** Patch id. Older runs leave the zone's schedules in place. */
+const DELETES_SCHEDULES = 'destroy-deletes-schedules';
+
 type Found = ReadActivityResult<'manifest.summary'> & { readonly left?: string };
 
 export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
@@ -40,9 +43,11 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
     const name = { bucket, key: manifestKey(zone) };
     const change = () => ({ ...name, operation: operation.id, at: new Date().toISOString() });
     const found = (operation.carriedState as Found | undefined) ?? (await begin(operation, change));
-    for (;;) {
+    for (let isFirst = operation.carriedState === undefined; ; isFirst = false) {
       const wanted = { ...name, limit: BATCH };
       const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
+      // As late as possible, because an abort before the first deletion must leave the zone as it was.
+      if (isFirst && patched(DELETES_SCHEDULES)) await deleteSchedules(operation, found);
       if (next.length === 0) break;
       await deleteResources(operation, found, next);
       const prefixes = storePrefixesWrittenByMachines(zone, next);
@@ -135,6 +140,12 @@ async function askWhetherToLeave(operation: Operation, round: number, because: s
 const commitDestruction = (operation: Operation, domain: string): void => {
   if (!operation.hasCommitted) operation.commit(`the destruction of ${domain} has begun`);
 };
+
+async function deleteSchedules(operation: Operation, { zone, domain }: Found): Promise<void> {
+  await operation.waitIfPaused();
+  commitDestruction(operation, domain);
+  await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
+}
 
 async function deleteResources(
   operation: Operation,

@@ -29,6 +29,7 @@ import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from './encrypt-secrets.ts';
+import { applyBackupsChange } from './backup-settings.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -123,6 +124,12 @@ async function changeInPlace(
     );
   }
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
+  const { backups } = outline;
+  if (backups !== undefined)
+    await operation.passCommitPoint('the backup settings are changed', () =>
+      applyBackupsChange(operation, input, backups),
+    );
+  await manifest.specify(input.spec, input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =

@@ -3,9 +3,10 @@
  *
  * 1. Create the new zone (CreateZone). Undo: destroy it (DestroyZone).
  * 2. Start the old zone's services in it (ApplyServices), and check its health.
- * 3. Point the environment's DNS records at it (PromoteZone). Undo: point them back.
- * 4. Check that it stays healthy for the soak time.
- * 5. Ask the user, then commit point: destroy the old zone (DestroyZone).
+ * 3. Copy the old zone's schedules, retention rules and zone watch. Destroying the new zone ends them.
+ * 4. Point the environment's DNS records at it (PromoteZone). Undo: point them back.
+ * 5. Check that it stays healthy for the soak time.
+ * 6. Ask the user, then commit point: destroy the old zone (DestroyZone).
  */
 import { ApplicationFailure, patched, sleep } from '@temporalio/workflow';
 import { clusterProblems } from '../../domain/cluster.ts';
@@ -69,6 +70,9 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
 /** Patch id. Older runs do not recheck the services before the promotion, or the health before the destruction. */
 const RECHECKS = 'upgrade-looks-again';
 
+/** Patch id. Older runs give the new zone only the schedule and zone watch of its zone file. */
+const CARRIES_OVER = 'upgrade-carries-schedules';
+
 /** Runs the steps up to and including the promotion. */
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs } = input;
@@ -88,6 +92,11 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const applied = await copyServices(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
   if (patched(RECHECKS)) await copyServices(operation, plan, bucket, applied);
+  if (patched(CARRIES_OVER))
+    await operation.mutate['zone.carryOver'](
+      { from: zone, to },
+      `copying the schedules, retention rules and zone watch of ${zone}`,
+    );
   if (plan.names.length > 0) {
     registerChildUndo(operation, promote(input, to, zone), promote(input, zone, to));
     await runChildOperation(operation, promote(input, to, zone));

@@ -2,9 +2,10 @@
  * WipeZone: deletes a zone that has no usable manifest, by finding its resources through their tags.
  *
  * 1. List the resources tagged for the zone, and get their deletion approved.
- * 2. Delete them. No undo.
+ * 2. Delete the zone's schedules, then those resources. No undo.
  * 3. Verify that none remains.
  */
+import { patched } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
@@ -17,12 +18,17 @@ export interface WipeZoneResult {
   readonly removed: number;
 }
 
+/** Patch id. Older runs leave the zone's schedules in place. */
+const DELETES_SCHEDULES = 'wipe-deletes-schedules';
+
 export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
   runOperation(operations.WipeZone, raw, async (operation, { zone, environment }) => {
     const lost = { zone, environment };
     const found = await operation.read['zone.lost'](lost, `listing the resources tagged for ${zone}`);
     await obtainPlanApproval(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
     operation.commit(`the remaining resources of ${zone} are being deleted`);
+    if (patched(DELETES_SCHEDULES))
+      await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
     await operation.waitFor['zone.wiped'](lost, {
       what: `all resources tagged for ${zone} to be deleted`,
       summary: `removing ${zone}`,

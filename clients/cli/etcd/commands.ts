@@ -11,15 +11,16 @@ import {
   type Output,
 } from '../../terminal/output.ts';
 import type { RestoreObjectsOptions } from '../../requests/restore-objects.ts';
+import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 
-interface BackUpOptions {
-  readonly every?: number;
+interface BackUpOptions extends CadenceOptions {
   readonly keepLast?: number;
   readonly keepHourly?: number;
   readonly keepDaily?: number;
   readonly keepWeekly?: number;
+  readonly keepMonthly?: number;
 }
 
 const ZONE = 'zone name';
@@ -36,23 +37,37 @@ export function addEtcdCommands(program: CliCommand): void {
         'create or update a schedule with this interval instead of running now',
         parseDuration,
       )
+      .option('--cron <expression>', 'like --every, but at the times of a five-field cron expression')
+      .option('--time-zone <name>', 'IANA time zone of --cron (default: UTC)')
       .option('--keep-last <count>', "set the zone's retention rule: recent backups to keep", count)
       .option('--keep-hourly <count>', "set the zone's retention rule: hourly backups to keep", count)
       .option('--keep-daily <count>', "set the zone's retention rule: daily backups to keep", count)
       .option('--keep-weekly <count>', "set the zone's retention rule: weekly backups to keep", count)
+      .option('--keep-monthly <count>', "set the zone's retention rule: monthly backups to keep", count)
       .description('back up etcd, verify the backup by restoring it, and delete expired backups')
       .example('etcd backup zone03', 'Back up now')
       .example(
         'etcd backup zone03 --every 1h --keep-daily 14',
         'Back up hourly, and keep a daily backup for two weeks',
-      ),
+      )
+      .example('etcd backup zone03 --cron "30 2 * * *" --time-zone Europe/Berlin', 'Back up every night'),
     async (sources, zone: string, options: BackUpOptions) => {
       const { prepareEtcdBackup } = await import('../../requests/etcd-backup-restore.ts');
-      const { keepLast: last, keepHourly: hourly, keepDaily: daily, keepWeekly: weekly, every } = options;
-      const rules = Object.entries({ last, hourly, daily, weekly }).filter(
+      const { cadenceFromOptions } = await import('../../schedules/cadence-options.ts');
+      const {
+        keepLast: last,
+        keepHourly: hourly,
+        keepDaily: daily,
+        keepWeekly: weekly,
+        keepMonthly: monthly,
+      } = options;
+      const rules = Object.entries({ last, hourly, daily, weekly, monthly }).filter(
         ([, value]) => value !== undefined,
       );
-      return prepareEtcdBackup(sources, zone, { rules: Object.fromEntries(rules), everyMs: every });
+      return prepareEtcdBackup(sources, zone, {
+        rules: Object.fromEntries(rules),
+        ...cadenceFromOptions(options),
+      });
     },
   );
   addBackupCommands(etcd);

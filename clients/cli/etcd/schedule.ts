@@ -14,8 +14,12 @@ const ID = 'schedule id, from "schedule list"';
 export function addScheduleCommands(program: CliCommand): void {
   const schedule = program
     .command('schedule')
-    .description('manage recurring operations, which are created with --every');
-  schedule.command('list').description('list schedules').example('schedule list').action(commandAction(list));
+    .description('manage recurring operations, such as scheduled backups');
+  schedule
+    .command('list')
+    .description('list schedules and their failed runs')
+    .example('schedule list')
+    .action(commandAction(list));
   schedule
     .command('show')
     .argument('<schedule>', ID)
@@ -55,42 +59,61 @@ export function addScheduleCommands(program: CliCommand): void {
 const timeText = (iso: string | null | undefined): string => iso?.slice(0, 19) ?? '';
 
 async function list(output: Output): Promise<void> {
-  const { listSchedules } = await import('../../operations/read-schedules.ts');
-  const schedules = await withTemporal(({ client }) => listSchedules(client));
-  const rows = schedules.map(({ id, type, zone, everyMs, paused, next, recent }) => [
+  const { listSchedules, withRunOutcomes } = await import('../../operations/read-schedules.ts');
+  const schedules = await withTemporal(async ({ client }) =>
+    Promise.all((await listSchedules(client)).map((one) => withRunOutcomes(client, one))),
+  );
+  const rows = schedules.map(({ id, type, zone, everyMs, cron, timeZone, paused, next, recent }) => [
     id,
     type,
     zone,
-    formatDuration(everyMs),
+    cron === undefined ? formatDuration(everyMs) : `"${cron}" ${timeZone}`,
     paused ? 'paused' : timeText(next),
     timeText(recent[0]?.at),
+    recent[0]?.state ?? '',
   ]);
-  const head = ['id', 'type', 'zone', 'every', 'next (UTC)', 'last (UTC)'];
+  const head = ['id', 'type', 'zone', 'every', 'next (UTC)', 'last (UTC)', 'result'];
   output.result(
     { format: 'schedules/1', schedules },
-    rows.length > 0 ? formatTable(head, rows) : 'No schedules',
+    rows.length > 0
+      ? [formatTable(head, rows), ...schedules.flatMap(failureLine)].join('\n')
+      : 'No schedules',
   );
 }
 
-async function show(output: Output, id: string): Promise<void> {
-  const { getScheduleDetails } = await import('../../operations/read-schedules.ts');
-  const details = await withTemporal(({ client }) => getScheduleDetails(client, id));
-  output.result({ format: 'schedule/1', ...details }, detailsText(details));
+/** Counts the recent runs that failed, and quotes the latest error. */
+function failureLine({ id, recent }: ScheduleSummary): string[] {
+  const failed = recent.filter(({ error }) => error !== undefined);
+  const [latest] = failed;
+  if (latest === undefined) return [];
+  return [
+    `${id}: ${failed.length} of the last ${recent.length} runs failed; at ${timeText(latest.at)} UTC: ${printable(latest.error ?? '')}`,
+  ];
 }
 
-function detailsText(details: ScheduleDetails): string {
-  const { id, type, zone, everyMs, taken, skipped, missed, recent, running, note } = details;
+async function show(output: Output, id: string): Promise<void> {
+  const { getScheduleDetails, withRunOutcomes } = await import('../../operations/read-schedules.ts');
+  const { cadenceText } = await import('../../../domain/schedules.ts');
+  const details = await withTemporal(async ({ client }) =>
+    withRunOutcomes(client, await getScheduleDetails(client, id)),
+  );
+  output.result({ format: 'schedule/1', ...details }, detailsText(details, cadenceText(details)));
+}
+
+function detailsText(details: ScheduleDetails, cadence: string): string {
+  const { id, type, zone, taken, skipped, missed, recent, running, note } = details;
   const lines = [
-    `${id}: ${type} of ${zone}, every ${formatDuration(everyMs)}`,
+    `${id}: ${type} of ${zone}, ${cadence}`,
     stateText(details),
     `started ${taken} operations; skipped ${skipped} because the previous run was still open; missed ${missed} while Temporal was unavailable`,
     ...running.map((operation) => `running: ${operation}`),
+    ...failureLine(details),
   ];
   if (note !== '') lines.push(`note: ${printable(note)}`);
-  const rows = recent.map(({ operation, at }) => [operation, timeText(at)]);
+  const rows = recent.map(({ operation, at, state = '' }) => [operation, timeText(at), state]);
   return rows.length === 0
     ? lines.join('\n')
-    : `${lines.join('\n')}\n\n${formatTable(['operation', 'started (UTC)'], rows)}`;
+    : `${lines.join('\n')}\n\n${formatTable(['operation', 'started (UTC)', 'result'], rows)}`;
 }
 
 const stateText = ({ paused, next }: ScheduleSummary): string =>
@@ -124,10 +147,11 @@ async function trigger(output: Output, id: string, options: TriggerOptions): Pro
 async function remove(output: Output, id: string, { yes }: { yes?: boolean }): Promise<void> {
   const { removeSchedule } = await import('../../schedules/control-schedule.ts');
   const { getScheduleDetails } = await import('../../operations/read-schedules.ts');
+  const { cadenceText } = await import('../../../domain/schedules.ts');
   const { deleteScheduleCopy } = await import('../../schedules/stored-schedules.ts');
   await withTemporal(async ({ client, context }) => {
-    const { type, zone, everyMs } = await getScheduleDetails(client, id);
-    const question = `Remove schedule ${id} (${type} of ${zone}, every ${formatDuration(everyMs)})?`;
+    const { type, zone, ...cadence } = await getScheduleDetails(client, id);
+    const question = `Remove schedule ${id} (${type} of ${zone}, ${cadenceText(cadence)})?`;
     await confirm(output, { question, yes });
     await deleteScheduleCopy(context, id);
     await removeSchedule(client, id);

@@ -4,16 +4,15 @@ import type { CliCommand } from './command.ts';
 import { YEAR } from '../../../domain/durations.ts';
 import { parsePositiveDurationMs, parseDurationOrZeroMs } from '../../duration.ts';
 import { START_OPTIONS } from '../../requests/start-options.ts';
+import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 
-export interface StartOptions {
+export interface StartOptions extends CadenceOptions {
   readonly detach?: boolean;
   readonly wait?: number;
   /** Print the plan as an SVG image and start nothing. Only some commands offer this. */
   readonly svg?: true | undefined;
   readonly plan?: boolean;
   readonly yes?: boolean;
-  /** Create a schedule with this interval in milliseconds instead of running now. Only some commands offer this. */
-  readonly every?: number;
   /** Also print the logs of the operation's machines. Only `image bake` offers this. */
   readonly log?: boolean;
 }

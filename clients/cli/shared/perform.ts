@@ -2,13 +2,15 @@
 import type { Client } from '@temporalio/client';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
+import { cadenceText, type Cadence } from '../../../domain/schedules.ts';
 import { currentUserIdentity } from '../../operations/actor.ts';
 import type { OperationRequest } from '../../requests/request.ts';
 import type { RequestDependencies } from '../../requests/sources.ts';
 import { parseStartOptions } from '../../requests/start-options.ts';
+import { cadenceFromOptions } from '../../schedules/cadence-options.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
 import { deprecatedNodeJoinFields, deprecatedScheduleFields } from '../../terminal/deprecated-fields.ts';
-import { formatDuration, type Output } from '../../terminal/output.ts';
+import type { Output } from '../../terminal/output.ts';
 import { approvePlans, startAndFollowOperation, type CliInvocation } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';
 import { toolResolver } from './tools.ts';
@@ -28,6 +30,7 @@ export async function performOperation(
   prepare: (sources: RequestDependencies) => Promise<OperationRequests>,
 ): Promise<ExitCode> {
   const asker = { actor: currentUserIdentity(), ...parseStartOptions((name) => optionValue(options, name)) };
+  const cadence = cadenceFromOptions(options);
   return withSources(output, async (sources) => {
     const invocation: CliInvocation = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();
@@ -38,7 +41,7 @@ export async function performOperation(
     }
     if (options.plan === true) return showPlans(output, requests);
     if (only === undefined || others.length > 0) return performAll(invocation, requests);
-    if (options.every !== undefined) return schedule(invocation, only, options.every);
+    if (cadence !== undefined) return schedule(invocation, only, cadence);
     if (only.already !== undefined) {
       output.result({ format: 'outcome/1', operation: null, state: 'done', result: only.already }, only.plan);
       return EXIT.done;
@@ -102,18 +105,18 @@ async function performAll(
 async function schedule(
   { output, sources, asker }: CliInvocation,
   request: OperationRequest,
-  everyMs: number,
+  cadence: Cadence,
 ): Promise<ExitCode> {
   const { actor: _actor, ...fields } = asker;
   const { id, takesAway } = request;
   if (takesAway !== undefined) output.progress(takesAway);
   const { putSchedule } = await import('../../schedules/put-schedule.ts');
   const { saveScheduleCopy } = await import('../../schedules/stored-schedules.ts');
-  const { created, kept } = await putSchedule(await sources.temporal(), request, everyMs, fields);
+  const { created, kept } = await putSchedule(await sources.temporal(), request, cadence, fields);
   await saveScheduleCopy(sources.context, kept);
-  const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} every ${formatDuration(everyMs)}`;
+  const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} ${cadenceText(cadence)}`;
   const deprecated = deprecatedScheduleFields(request.document);
-  output.result({ format: 'scheduled/1', schedule: id, created, everyMs, ...deprecated }, text);
+  output.result({ format: 'scheduled/1', schedule: id, created, ...cadence, ...deprecated }, text);
   return EXIT.done;
 }
 

@@ -42,14 +42,16 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { machineReleaseTableLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
+  const { readBackupWarnings } = await import('../../schedules/zone-schedules.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
     const manifest = await findActiveZone(name, context);
     const { zone, domain } = manifest;
-    const [found, releases, certificates] = await Promise.all([
+    const [found, releases, certificates, warnings] = await Promise.all([
       queryZoneHealth(client, manifest),
       tryListMachineSoftwareVersions(context, manifest, new BestEffortReader()),
       readZoneCertificates(context, manifest),
+      readBackupWarnings(client, context, manifest),
     ]);
     const expired = expiryProblems(certificates, 'expired');
     if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
@@ -64,9 +66,10 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...machineReleaseTableLines(zone, releases ?? []),
       ...certificateLines(certificates),
       ...expired,
+      ...warnings.map((warning) => `warning: ${warning}`),
     ].join('\n');
     output.result(
-      { format: 'health/1', zone, healthy, layers, ...(releases && { releases }), certificates },
+      { format: 'health/1', zone, healthy, layers, ...(releases && { releases }), certificates, warnings },
       text,
     );
     return healthy ? EXIT.done : EXIT.failed;

@@ -3,7 +3,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import type { LockHolder, LockState } from '../../lock/leases.ts';
 import { kinds, resources, type Kind } from '../../resources/index.ts';
-import type { StoredSchedule } from '../../schedules.ts';
+import { pickCadence, type Cadence, type StoredSchedule } from '../../schedules.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
 import type { StoredZoneWatchInput } from './watch.ts';
@@ -44,7 +44,7 @@ export interface AdoptionPlan {
   readonly removes: boolean;
   /** The stored settings of the ZoneWatch workflow to restart, or null if there is none. */
   readonly watch: StoredZoneWatchInput | null;
-  readonly schedules: readonly Pick<StoredSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
+  readonly schedules: readonly (Pick<StoredSchedule, 'id' | 'type' | 'paused'> & Cadence)[];
   /** One error message for each stored schedule that is unreadable and therefore will not be recreated. */
   readonly unreadable?: readonly string[];
   readonly hash: string;
@@ -75,7 +75,12 @@ export function planAdoption(
   const strays = listed.filter((one) => !known.has(one.id) && !begun.has(keyOf(one))).slice(0, SHOWN);
   // Ignore ZoneWatch settings that belong to an earlier zone with the same name.
   const watched = watch?.createdAt === createdAt && state === 'active' ? watch : null;
-  const again = schedules.map(({ id, type, everyMs, paused }) => ({ id, type, everyMs, paused }));
+  const again = schedules.map(({ id, type, paused, ...cadence }) => ({
+    id,
+    type,
+    ...pickCadence(cadence),
+    paused,
+  }));
   const removed = removes ? strays.map(({ id }) => id) : [];
   return {
     zone,

@@ -52,6 +52,8 @@ export interface ZonePlan {
   readonly resources?: readonly RenderedResources[];
   /** Rules for replacing unhealthy machines automatically. Absent if automatic replacement is disabled. */
   readonly selfReplace?: NonNullable<ZoneSpec['selfReplace']>;
+  /** The backup schedule and retention rules. Absent if the zone file has none. */
+  readonly backups?: NonNullable<ZoneSpec['backups']>;
   /** SHA-256 of the plan, which the user approves. The same inputs always give the same hash. */
   readonly hash: string;
 }
@@ -84,6 +86,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
     ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
+    ...(spec.backups === undefined ? {} : { backups: spec.backups }),
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };
   validateSteps(plan.steps);

@@ -5,6 +5,7 @@ import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
 import { securityGroupRuleLines } from './amend.ts';
 import { formatObjectCountsByKind } from '../kubernetes/initial-resources.ts';
 import { labelsText, inheritLabels } from './label.ts';
+import { backupsChangeLines } from './backup-settings.ts';
 import { formatAutoReplaceSettings } from '../spec/machine-fields.ts';
 import { manifestKey } from '../state/manifest.ts';
 import { delegationPlanLines, type DelegationStatus } from '../dns/delegation.ts';
@@ -56,6 +57,7 @@ export function formatZonePlan(
       ...(plan.selfReplace === undefined
         ? []
         : [`  watch     ${formatAutoReplaceSettings(plan.selfReplace)}`]),
+      ...backupsChangeLines({ after: plan.backups }).map((line) => `  backups   ${line}`),
       "  undo      abort before the zone is up to delete everything except the account's delegation set",
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],

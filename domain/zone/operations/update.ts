@@ -34,6 +34,7 @@ import {
   planSecretsEncryption,
   type SecretsEncryptionPlan,
 } from './encrypt-secrets.ts';
+import { diffBackups, type BackupsChange } from './backup-settings.ts';
 import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
@@ -235,6 +236,8 @@ export interface UpdatePlan {
   readonly encryptSecrets?: boolean | undefined;
   /** Set if the update turns on the encryption of Secrets, or finishes doing so. */
   readonly encryption?: SecretsEncryptionPlan | undefined;
+  /** The old and new `backups` section. Absent if it has not changed. */
+  readonly backups?: BackupsChange | undefined;
   /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
@@ -242,7 +245,7 @@ export interface UpdatePlan {
 /** A summary of the plan that fits into a workflow history for a zone of any size. */
 export interface ZoneUpdatePlanSummary extends Pick<
   UpdatePlan,
-  'domain' | 'hash' | 'watch' | 'tags' | 'encryptSecrets' | 'encryption'
+  'domain' | 'hash' | 'watch' | 'backups' | 'tags' | 'encryptSecrets' | 'encryption'
 > {
   /** Number of nodes whose labels change. Absent in plans of earlier releases. */
   readonly labels?: number;
@@ -268,6 +271,7 @@ const MACHINE_KEYS = ['count', 'instanceType', 'rootVolume', ...INSTANCE_OPTION_
 const CHANGEABLE: readonly string[] = [
   'workers',
   'selfReplace',
+  'backups',
   'image',
   ...MACHINE_KEYS.flatMap((key) => [`border.${key}`, `director.${key}`] as const),
   'border.publicPorts',
@@ -327,9 +331,10 @@ export function planUpdate(
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
+  const backups = diffBackups(manifest.spec.backups, spec.backups);
   const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption }));
   const { encryptSecrets } = spec.kubernetes;
-  return { zone, domain, rules, labels, tags, moves, watch, encryptSecrets, encryption, hash };
+  return { zone, domain, rules, labels, tags, moves, watch, backups, encryptSecrets, encryption, hash };
 }
 
 /** Rejects a director count that changes the number of director addresses, which machines read only at boot. */
@@ -353,10 +358,12 @@ export const summarizeUpdatePlan = ({
   watch,
   encryptSecrets,
   encryption,
+  backups,
 }: UpdatePlan): ZoneUpdatePlanSummary => ({
   domain,
   hash,
   watch,
+  backups,
   tags,
   encryptSecrets,
   encryption,

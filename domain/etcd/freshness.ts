@@ -1,0 +1,43 @@
+/** Decides whether a zone's backups are recent enough, for `zone health`. */
+import { countCronRuns, parseCron } from '../cron.ts';
+import { formatDuration } from '../durations.ts';
+import { cadenceText, type Cadence, type StoredSchedule } from '../schedules.ts';
+import type { ZoneManifest } from '../zone/state/manifest.ts';
+import { CLOCK_TOLERANCE_MS } from './backup-times.ts';
+import type { RetentionCandidate } from './retention.ts';
+
+/** Returns a warning if backups are not scheduled, are paused, or are overdue. @param now milliseconds since the epoch */
+export function backupWarnings(
+  { zone, createdAt }: Pick<ZoneManifest, 'zone' | 'createdAt'>,
+  schedule: StoredSchedule | undefined,
+  backups: readonly RetentionCandidate[],
+  now: number,
+): string[] {
+  if (schedule === undefined)
+    return [
+      `${zone} has no backup schedule; add "backups" to its zone file, or run "zonewright etcd backup ${zone} --every 1h"`,
+    ];
+  const { id, paused } = schedule;
+  const created = Date.parse(createdAt);
+  // Older backups belong to an earlier zone with the same name.
+  const proven = backups
+    .filter(({ state }) => state === 'proven')
+    .map(({ startedAt }) => Date.parse(startedAt))
+    .filter((at) => at >= created && at <= now + CLOCK_TOLERANCE_MS);
+  const since = Math.max(created, ...proven);
+  const age = formatDuration(now - since);
+  const overdue =
+    proven.length === 0
+      ? `${zone} was created ${age} ago and has no proven backup`
+      : `the newest proven backup of ${zone} is ${age} old`;
+  return [
+    ...(paused ? [`schedule ${id} is paused; run "zonewright schedule resume ${id}"`] : []),
+    ...(isOverdue(schedule, since, now)
+      ? [`${overdue}, although one is due ${cadenceText(schedule)}; see "zonewright schedule show ${id}"`]
+      : []),
+  ];
+}
+
+/** True after two intervals. The gaps of a cron schedule vary, so there it is true once two runs were due. */
+const isOverdue = ({ everyMs, cron, timeZone = 'UTC' }: Cadence, since: number, now: number): boolean =>
+  cron === undefined ? now - since > 2 * everyMs : countCronRuns(parseCron(cron), timeZone, since, now) >= 2;

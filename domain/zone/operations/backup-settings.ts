@@ -1,0 +1,46 @@
+/** Plans what a change to the zone file's `backups` section does to the backup schedule and the retention rules. */
+import { DEFAULT_RETENTION, RETENTION_RULES, type Retention } from '../../etcd/retention.ts';
+import { isEqualJson } from '../../hash.ts';
+import { cadenceText, type Cadence } from '../../schedules.ts';
+import { cadenceOf, type BackupsSpec } from '../spec/backups.ts';
+
+/** The `backups` section before and after a change. Either is absent if that zone file has none. */
+export interface BackupsChange {
+  readonly before?: BackupsSpec | undefined;
+  readonly after?: BackupsSpec | undefined;
+}
+
+/** Returns `undefined` if the section is unchanged. */
+export const diffBackups = (
+  before: BackupsSpec | undefined,
+  after: BackupsSpec | undefined,
+): BackupsChange | undefined => (isEqualJson(before ?? null, after ?? null) ? undefined : { before, after });
+
+/** The new cadence of the backup schedule: `null` if the schedule is deleted, `undefined` if it is unchanged. */
+export function changedCadence({ before, after }: BackupsChange): Cadence | null | undefined {
+  const [was, is] = [before ? cadenceOf(before) : null, after ? cadenceOf(after) : null];
+  return isEqualJson(was, is) ? undefined : is;
+}
+
+/**
+ * The retention rules to set. A rule that was deleted from the file returns to its default. A rule that the file never
+ * had is left alone, because `etcd backup --keep-…` may have set it.
+ */
+export const changedRules = ({ before, after }: BackupsChange): Partial<Retention> =>
+  Object.fromEntries(
+    RETENTION_RULES.filter((rule) => before?.keep?.[rule] !== after?.keep?.[rule]).map((rule) => [
+      rule,
+      after?.keep?.[rule] ?? DEFAULT_RETENTION[rule] ?? 0,
+    ]),
+  );
+
+/** Describes a change for a plan, one line each for the schedule and the retention rules. */
+export function backupsChangeLines(change: BackupsChange): string[] {
+  const cadence = changedCadence(change);
+  const rules = Object.entries(changedRules(change)).map((rule) => rule.join(' '));
+  return [
+    ...(cadence === null ? ['the backup schedule is deleted; existing backups are kept'] : []),
+    ...(cadence ? [`etcd is backed up ${cadenceText(cadence)}`] : []),
+    ...(rules.length === 0 ? [] : [`retention keeps ${rules.join(', ')}`]),
+  ];
+}
