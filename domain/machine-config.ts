@@ -51,6 +51,8 @@ const common = z.strictObject({
       token: z.string().min(1),
       /** If true, both etcd clusters store their data on a separate volume, attached after the instance starts. */
       ownVolume: z.boolean().optional(),
+      /** The quota of both etcd clusters. Absent unless the zone file sets it, because agents before 0.3.0 refuse the key. */
+      quotaGib: z.number().int().min(1).optional(),
       /** For a restore: the checksum of the snapshot that the first member will find in its zone store prefix. */
       restore: z
         .strictObject({

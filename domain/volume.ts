@@ -49,3 +49,9 @@ export const dataVolume = volume.meta({
     'A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none.',
 });
 export type Volume = z.output<typeof volume>;
+
+/**
+ * Default sizes in GiB of the root volumes and of a separate etcd volume. The root volume also holds etcd data on
+ * directors, and container images on worker nodes.
+ */
+export const DEFAULT_VOLUME_GIB = { border: 16, director: 32, worker: 64, etcd: 20 } as const;

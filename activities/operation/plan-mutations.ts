@@ -180,5 +180,6 @@ export const createCompatibilityChecks = (
       imagesToLaunch(plan),
       Context.current().cancellationSignal,
       createsEncryptingDirector(plan),
+      imagesToLaunch(plan, 'etcdQuotaGib'),
     ),
 });

@@ -3,6 +3,7 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { MachineMetadata } from '../host/metadata.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
+import { etcdQuotaVariables, type UnitFileReader } from './etcd-quota.ts';
 
 /** Environment variables for the image's systemd units, from instance metadata. */
 export const nodeEnvFile = (config: MachineConfig, facts: MachineMetadata): MachineFile =>
@@ -17,8 +18,9 @@ export const nodeEnvFile = (config: MachineConfig, facts: MachineMetadata): Mach
   });
 
 /** Environment variables for the image's systemd units, from the machine config. */
-export const clusterEnvFile = ({ zone, environment, role, slot, cluster }: MachineConfig): MachineFile =>
-  environmentFile('/etc/zonewright/cluster.env', {
+export const clusterEnvFile = (config: MachineConfig, units: UnitFileReader): MachineFile => {
+  const { zone, environment, role, slot, cluster } = config;
+  return environmentFile('/etc/zonewright/cluster.env', {
     ZW_ZONE: zone,
     ZW_ENVIRONMENT: environment,
     ZW_ROLE: role,
@@ -33,7 +35,9 @@ export const clusterEnvFile = ({ zone, environment, role, slot, cluster }: Machi
     ZW_DISCOVERY_INITIAL_CLUSTER: cluster.discovery.initialCluster,
     ZW_DISCOVERY_INITIAL_STATE: cluster.discovery.initialState,
     ZW_DISCOVERY_TOKEN: cluster.discovery.token,
+    ...etcdQuotaVariables(config, units),
   });
+};
 
 /** Returns the Node's `providerID`, which ties it to this instance and not to an earlier one with the same name. */
 export const providerId = ({ availabilityZone, instanceId }: MachineMetadata): string =>

@@ -17,11 +17,12 @@ import { resolverFiles } from './resolvers.ts';
 import { oauth2ProxyConfigFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';
 import { kubeletConfig, kubeProxyConfig, cniConfig } from './worker.ts';
+import type { UnitFileReader } from './etcd-quota.ts';
 
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
 
-export interface ConfigFilesInput {
+export interface ConfigFilesInput extends UnitFileReader {
   readonly config: MachineConfig;
   readonly facts: MachineMetadata;
   readonly profiles: readonly CertificateProfile[];
@@ -35,7 +36,7 @@ export function renderConfigFiles(input: ConfigFilesInput): readonly MachineFile
   const roleFiles = { director: directorFiles, worker: workerFiles, border: () => [] }[config.role];
   return [
     nodeEnvFile(config, facts),
-    clusterEnvFile(config),
+    clusterEnvFile(config, input),
     ...resolverFiles(config),
     ...agentsForRole(config.role, AGENTS).flatMap(([name]) => AGENT_FILES[name]?.(input) ?? []),
     ...roleFiles(input),

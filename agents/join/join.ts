@@ -73,9 +73,13 @@ export async function joinZone(machine: JoinDependencies): Promise<void> {
   const encryption =
     decryptionProfile && (await ensureEncryptionConfiguration(files, store, config, decryptionProfile));
   await report.enter('configuration');
-  const changed = renderConfigFiles({ config, facts, profiles, read: (path) => files.read(path) }).map(
-    (file) => files.write(file),
-  );
+  const changed = renderConfigFiles({
+    config,
+    facts,
+    profiles,
+    read: (path) => files.read(path),
+    list: (folder) => files.list(folder),
+  }).map((file) => files.write(file));
   await mountDisks(machine, config);
   await restoreEtcd(machine, config, facts, store);
   await report.enter('units');

@@ -5,7 +5,11 @@ import { imageEncryptionProblem } from '../../domain/image/encryption-support.ts
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../domain/pagination.ts';
-import { outdatedImageProblem, type Tags } from '../../domain/zone/state/releases.ts';
+import {
+  imageWithoutEtcdQuotaProblem,
+  outdatedImageProblem,
+  type Tags,
+} from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 
@@ -92,6 +96,7 @@ export async function findZoneImage(
   const { agents, kubernetes } = image;
   const expected =
     outdatedImageProblem(id, image.tags) ??
+    (spec.director.etcdQuotaGib === undefined ? undefined : imageWithoutEtcdQuotaProblem(id, image.tags)) ??
     kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??
     (spec.kubernetes.encryptSecrets ? imageEncryptionProblem(id, image.tags) : undefined);
   if (expected !== undefined) return { expected };

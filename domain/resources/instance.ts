@@ -32,6 +32,8 @@ export const instance = defineResourceKind({
     networkInterfaceId: z.string().optional(),
     /** An existing volume to attach once the instance is running. It outlives the instance. */
     volumeId: z.string().optional(),
+    /** The etcd quota in a director's user data. EC2 does not get this field; updates compare it with the zone file. */
+    etcdQuotaGib: z.number().optional(),
     /** Legacy field of older manifests: a data volume that is deleted with the instance. */
     data: z.unknown().optional(),
     /** Hop limit of instance metadata responses. 1 blocks access from containers. */

@@ -54,9 +54,10 @@ export async function assertImagesCanJoinZone(
   imageIds: readonly string[],
   signal: AbortSignal,
   encryptsSecrets = false,
+  withEtcdQuota: readonly string[] = [],
 ): Promise<void> {
   if (imageIds.length > 0)
-    assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal), encryptsSecrets);
+    assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal), encryptsSecrets, withEtcdQuota);
 }
 
 async function imageTags(

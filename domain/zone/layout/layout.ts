@@ -1,5 +1,5 @@
 import type { MachineRole } from '../../pki/facts.ts';
-import type { Volume } from '../../volume.ts';
+import { DEFAULT_VOLUME_GIB, type Volume } from '../../volume.ts';
 import {
   nodePodCidr,
   addressOfMachineSlot,
@@ -14,15 +14,6 @@ import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
 import { EXTERNAL_HOST_PLACEHOLDERS, type ExternalHost } from '../../hosts.ts';
 
-/**
- * Default root volume sizes in GiB. The volume also holds etcd data on directors, and container images on worker nodes.
- */
-const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };
-/**
- * Default size of a separate etcd volume. etcd holds at most 8 GiB, and twice that during defragmentation:
- * https://etcd.io/docs/v3.6/dev-guide/limit/
- */
-const ETCD_GIB = 20;
 const DATA_GIB = 100;
 
 /** One machine of a zone, with its subnet and addresses assigned. */
@@ -35,6 +26,8 @@ export interface MachinePlan extends InstanceOptions {
   readonly rootVolume: Volume;
   /** Set for a director that keeps etcd on a separate volume. */
   readonly etcdVolume?: Volume;
+  /** Set for a director if the zone file sets etcd's quota. */
+  readonly etcdQuotaGib?: number;
   /** Set for a worker node with a data volume, which outlives the instance. */
   readonly dataVolume?: Volume;
   /** Set for a worker node outside EC2. `subnet` and `rootVolume` do not apply to it. */
@@ -112,19 +105,20 @@ export function planMachineInSlot(spec: ZoneSpec, role: MachineRole, slot: numbe
     ...roleSettings(spec, role, pool),
   };
   const { instanceType, rootVolume, labels, groups, pods, dataVolume } = settings;
+  const { etcdVolume, etcdQuotaGib } = spec.director;
   const machine = {
     name: `${role}-${slot}`,
     role,
     slot,
     instanceType,
-    rootVolume: { sizeGib: ROOT_GIB[role], ...rootVolume },
+    rootVolume: { sizeGib: DEFAULT_VOLUME_GIB[role], ...rootVolume },
     ...pickInstanceOptions(settings),
     ...(dataVolume && { dataVolume: { sizeGib: DATA_GIB, ...dataVolume } }),
+    ...(role === 'director' && etcdQuotaGib !== undefined ? { etcdQuotaGib } : {}),
     ...addressOfMachineSlot(zoneAddressesFromSpec(spec), role, slot),
   };
-  const { etcdVolume } = spec.director;
   if (role === 'director' && etcdVolume) {
-    return { ...machine, etcdVolume: { sizeGib: ETCD_GIB, ...etcdVolume } };
+    return { ...machine, etcdVolume: { sizeGib: DEFAULT_VOLUME_GIB.etcd, ...etcdVolume } };
   }
   if (role !== 'worker') return machine;
   const podCidr = nodePodCidr(spec.kubernetes.podCidr, slot);

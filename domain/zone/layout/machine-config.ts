@@ -43,6 +43,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
           .join(','),
         token: domain,
         ...(machine.etcdVolume && { ownVolume: true }),
+        ...(machine.etcdQuotaGib === undefined ? {} : { quotaGib: machine.etcdQuotaGib }),
         endpoints: slots.map(etcdEndpoint),
       },
       discovery: {

@@ -9,6 +9,7 @@ import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { nodeAcceptsPods, labelsForSchedulingGroups } from '../spec/node-labels.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/replace.ts';
 import { isExternalHostId } from '../../hosts.ts';
+import { DEFAULT_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
 
 /**
  * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
@@ -79,6 +80,8 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
   const wanted = planMachineInSlot(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
   if (nodeAcceptsPods(labels) !== nodeAcceptsPods(nodeLabelsInManifest(machine, next.made))) return false;
+  if ((wanted.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB) !== (actual.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB))
+    return false;
   return (
     (role !== 'worker' || dataVolumeMatchesPool(next, machine, pool)) &&
     isEqualJson(

@@ -274,6 +274,7 @@ const CHANGEABLE: readonly string[] = [
   'backups',
   'image',
   ...MACHINE_KEYS.flatMap((key) => [`border.${key}`, `director.${key}`] as const),
+  'director.etcdQuotaGib',
   'border.publicPorts',
   'border.sshFrom',
   'border.spot',

@@ -12,6 +12,7 @@ import {
   wholeNumber,
 } from './fields.ts';
 import { instanceOptionFields } from '../../resources/instance-options.ts';
+import { DEFAULT_ETCD_QUOTA_GIB, MAX_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
 
 const hardware = {
   instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),
@@ -58,6 +59,11 @@ export const directorSectionSchema = z
   .strictObject({
     ...hardware,
     etcdVolume: etcdVolume.optional(),
+    etcdQuotaGib: wholeNumber(1, MAX_ETCD_QUOTA_GIB)
+      .optional()
+      .meta({
+        description: `Size in GiB at which each of the two etcd databases stops accepting writes. etcd advises at most ${MAX_ETCD_QUOTA_GIB}. Give directors twice as much memory. Changing it replaces the directors. Default: ${DEFAULT_ETCD_QUOTA_GIB}.`,
+      }),
     count: directorCountSchema,
   })
   .meta({ description: 'Control-plane nodes. They run etcd and the Kubernetes API server.' });

@@ -38,6 +38,7 @@ import {
 import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
 import { zoneName, zoneNumber } from './zone-names.ts';
+import { etcdQuotaDiskProblems, type EtcdQuotaFields } from '../../etcd/quota.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -266,7 +267,8 @@ interface Fields {
   readonly availabilityZones: readonly string[];
   readonly kubernetes: { readonly podCidr: string; readonly serviceCidr: string };
   readonly workers: readonly { readonly count: number }[];
-  readonly border: { readonly publicPorts: readonly number[] };
+  readonly border: EtcdQuotaFields['border'] & { readonly publicPorts: readonly number[] };
+  readonly director: EtcdQuotaFields['director'];
   readonly hosts?: { readonly cidr: string } | undefined;
   readonly https?: object | undefined;
   readonly signIn?: object | undefined;
@@ -290,6 +292,7 @@ const RULES: readonly (readonly [
   [['workers', 'network', 'kubernetes'], workerProblems],
   [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
   [['border', 'https'], httpsProblems],
+  [['border', 'director'], etcdQuotaProblems],
   [['https', 'signIn'], signInProblems],
   [['monitoring', 'alerts'], alertsProblems],
 ];
@@ -343,6 +346,10 @@ function httpsProblems({ border: { publicPorts }, https }: Fields): CrossFieldEr
   return [
     { path: ['border', 'publicPorts'], message: 'a list that includes 80 and 443, which "https" needs' },
   ];
+}
+
+function etcdQuotaProblems(fields: Fields): CrossFieldError[] {
+  return etcdQuotaDiskProblems(fields).map((message) => ({ path: ['director', 'etcdQuotaGib'], message }));
 }
 
 function signInProblems({ https, signIn }: Fields): CrossFieldError[] {

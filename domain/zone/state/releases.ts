@@ -9,7 +9,7 @@ import { zoneStoreKeysOfMachine, machineSoftwareSchema, type MachineSoftware } f
 import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { parseStoredJsonText } from '../../store/formats.ts';
-import { activitiesServedByBorder } from './border-activities.ts';
+import { activitiesServedByBorder, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.ts';
@@ -59,29 +59,49 @@ export function outdatedImageProblem(imageId: string, tags: Tags): string | unde
   return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
 }
 
-/** Throws `InvalidInput` if any of the images is too old for its machines to join the zone. */
+/** Returns the "expected" text of a validation error if an image's agents would refuse `director.etcdQuotaGib`. */
+export function imageWithoutEtcdQuotaProblem(imageId: string, tags: Tags): string | undefined {
+  const release = zonewrightVersionOfImage(tags);
+  if (release === undefined || !isOlderRelease(release, '0.3.0')) return undefined;
+  return `an image of zonewright 0.3.0 or later, or no "director.etcdQuotaGib": ${imageId} was baked by ${release}, and its directors cannot set etcd's quota. For an existing zone, "zonewright zone update FILE --image" bakes a new image from the recipe`;
+}
+
+/**
+ * Throws `InvalidInput` if any of the images is too old for its machines to join the zone.
+ *
+ * @param withEtcdQuota the images that directors with an etcd quota will boot
+ */
 export function assertImagesNotOutdated(
   zone: string,
   images: ReadonlyMap<string, Tags>,
   encryptsSecrets = false,
+  withEtcdQuota: readonly string[] = [],
 ): void {
   const issues = [...images].flatMap(([id, tags]) => {
     const expected =
-      outdatedImageProblem(id, tags) ?? (encryptsSecrets ? imageEncryptionProblem(id, tags) : undefined);
+      outdatedImageProblem(id, tags) ??
+      (encryptsSecrets ? imageEncryptionProblem(id, tags) : undefined) ??
+      (withEtcdQuota.includes(id) ? imageWithoutEtcdQuotaProblem(id, tags) : undefined);
     return expected === undefined ? [] : [{ path: 'image', value: id, expected }];
   });
   if (issues.length > 0) throw new InvalidInput(`zone "${zone}"`, issues);
 }
 
-/** The images of the instances that a plan launches, found at any depth of the plan. */
-export function imagesToLaunch(plan: unknown): string[] {
+/**
+ * The images of the instances that a plan launches, found at any depth of the plan.
+ *
+ * @param having selects only the instances that set this field
+ */
+export function imagesToLaunch(plan: unknown, having: keyof PlanOf<'instance'> = 'imageId'): string[] {
   if (typeof plan !== 'object' || plan === null) return [];
   const part = plan as {
     readonly kind?: unknown;
     readonly owner?: unknown;
     readonly plan?: { readonly imageId?: unknown };
   };
-  if (part.kind !== 'instance') return [...new Set(Object.values(plan).flatMap(imagesToLaunch))];
+  if (part.kind !== 'instance')
+    return [...new Set(Object.values(plan).flatMap((each) => imagesToLaunch(each, having)))];
+  if (part.plan === undefined || !(having in part.plan)) return [];
   // An object with an owner is a manifest entry, so its machine already exists.
   return part.owner === undefined && typeof part.plan?.imageId === 'string' ? [part.plan.imageId] : [];
 }

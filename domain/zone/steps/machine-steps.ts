@@ -77,6 +77,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       root: { encrypted: true, volume: rootVolume },
       ...pickInstanceOptions(machine),
       ...persistentVolumeAndEniSettings(machine),
+      ...(machine.etcdQuotaGib === undefined ? {} : { etcdQuotaGib: machine.etcdQuotaGib }),
       subnetId: output(subnetStep(subnet)),
       privateIp,
       securityGroupIds: [output(securityGroupStep(role))],

@@ -48,7 +48,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'The {{ $labels.job }} database on {{ $labels.instance }} has grown to {{ $value | humanize1024 }}B; it will refuse writes when it reaches its quota'
-          do: 'find out what is using the space, then defragment etcd'
+          do: 'zonewright etcd defrag {{ $externalLabels.zone }}'
 
       - alert: ServiceOverfull
         expr: zonewright_service_overfull == 1
