@@ -28,6 +28,7 @@ import { planRestore } from './zone/operations/restore.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
+import { planEtcdMaintenance } from './zone/operations/maintain-etcd.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -149,6 +150,9 @@ export const planners = {
     { zone, ...request }: InputOf<'NodeReplace'>,
     { userData, sources }: PlannerDependencies,
   ) => planMachineReplacement(await sources.manifest(zone), request, userData.node),
+
+  MaintainEtcd: async (input: InputOf<'MaintainEtcd'>, { sources }: PlannerDependencies) =>
+    planEtcdMaintenance(await sources.manifest(input.zone), input),
 
   LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) =>
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),

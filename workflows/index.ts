@@ -9,6 +9,8 @@ export { etcdRestore as EtcdRestore } from './etcd/etcd-restore.ts';
 export { etcdBackupRestore as EtcdBackupRestore } from './etcd/etcd-backup-restore.ts';
 export { proveBackup as ProveBackup } from './etcd/prove-backup.ts';
 export { destroyZone as DestroyZone } from './zone/destroy-zone.ts';
+export { maintainEtcd as MaintainEtcd } from './etcd/maintain-etcd.ts';
+export { inspectEtcdUsage as LookAtEtcd } from './etcd/inspect-usage.ts';
 export { migrateZone as MigrateZone } from './zone/migrate-zone.ts';
 export { nodeJoin as NodeJoin } from './node/node-join.ts';
 export { nodeRemove as NodeRemove } from './node/node-remove.ts';

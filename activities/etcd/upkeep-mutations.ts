@@ -14,6 +14,8 @@ export interface DefragmentInput {
   readonly id: string;
   /** First discard the history before this revision. */
   readonly compactTo?: string;
+  /** Do not wait for members that do not respond. */
+  readonly skipDown?: boolean;
 }
 
 export interface DisarmInput {
@@ -39,11 +41,9 @@ export const etcdUpkeepMutations = (etcdFor: EtcdAccessLookup) => ({
   ),
 });
 
-async function defragmentMember(
-  access: EtcdAccess,
-  { cluster, id, compactTo }: DefragmentInput,
-): Promise<EtcdDatabaseSize> {
-  await readHealthyEtcdUsage(access, cluster);
+async function defragmentMember(access: EtcdAccess, input: DefragmentInput): Promise<EtcdDatabaseSize> {
+  const { cluster, id, compactTo } = input;
+  await readHealthyEtcdUsage(access, input);
   const member = (await listMembers(access)).find((each) => each.id === id);
   const endpoint = member?.clientUrls[0];
   if (member === undefined || endpoint === undefined)
@@ -53,7 +53,7 @@ async function defragmentMember(
     if (compactTo !== undefined) {
       // Even for a revision that is already compacted, the member responds only after it has deleted the old data.
       await client.kv.compact({ revision: compactTo, physical: true }).catch(ignoreAlreadyCompacted);
-      await readHealthyEtcdUsage(access, cluster);
+      await readHealthyEtcdUsage(access, input);
     }
     await client.maintenance.defragment();
   } catch (error) {

@@ -21,6 +21,9 @@ import { asActivity } from '../runtime/failures.ts';
 import type { discoveryQueries } from '../service/discovery-queries.ts';
 import type { etcdMemberQueries } from '../etcd/member-queries.ts';
 import type { controlPlaneQueries } from '../node/control-plane-queries.ts';
+import type { etcdUpkeepQueries } from '../etcd/upkeep-queries.ts';
+import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
+import { alarmLines } from '../../domain/etcd/upkeep.ts';
 
 export interface ClusterHealthPollInput {
   readonly directors: readonly Director[];
@@ -33,6 +36,7 @@ export interface ClusterHealthPollInput {
 /** The health check activities that operations wait on. `cluster.watch` calls each of them directly. */
 type HealthChecks = ReturnType<typeof discoveryQueries> &
   ReturnType<typeof etcdMemberQueries> &
+  ReturnType<typeof etcdUpkeepQueries> &
   ReturnType<typeof controlPlaneQueries>;
 
 const EVERY_MS = 15_000;
@@ -64,21 +68,24 @@ async function healthOf(
 ): Promise<ClusterHealth> {
   const { core } = connectKubernetes(access, AbortSignal.timeout(PROBE_MS));
   const servers = { namespace: 'kube-system', labelSelector: 'k8s-app=kube-dns' };
-  const [etcd, apis, unreachable, leaders, listed, routing] = await Promise.all([
+  const [etcd, apis, unreachable, leaders, listed, routing, sizes] = await Promise.all([
     runProbe(checks['etcd.answers']()),
     findFailingMachines(directors, ({ privateIp }) => checks['apiserver.ready']({ address: privateIp })),
     findFailingMachines(directors, ({ privateIp }) => probeTls(privateIp, 6443)),
     runProbe(checks['components.ready']({})),
     runProbe(Promise.all([core.listNode(), core.listNamespacedPod(servers)])),
     runProbe(checks['discovery.look']({})),
+    Promise.all(ETCD_CLUSTERS.map((cluster) => runProbe(checks['etcd.usage']({ cluster })))),
   ]);
+  // A cluster that does not respond is reported by the other probes.
+  const usages = sizes.flatMap(({ found }) => found ?? []);
   // `*.zone.local` is served from the discovery etcd. While that is down, reporting DNS first would hide the cause.
   const hostnames = routing.found ? [CLUSTER_NAME, ZONE_NAME] : [CLUSTER_NAME];
   const workers = listed.found && (await workersOf(listed.found[0].items, listed.found[1].items, hostnames));
   const { routers = {} } = routing.found ?? {};
   return {
     layers: [
-      componentHealthFromProblems('etcd', etcd.problems),
+      componentHealthFromProblems('etcd', [...etcd.problems, ...usages.flatMap(alarmLines)]),
       componentHealthFromProblems('API server', [...formatFailures(apis), ...listed.problems]),
       componentHealthFromProblems('controllers', workers && leaders.problems),
       ...(['kubelets', 'proxies', 'network', 'DNS'] as const).map((layer) =>
@@ -96,6 +103,7 @@ async function healthOf(
       ),
       discovery: Object.keys(routers).filter((id) => routers[id] === null),
     },
+    etcd: usages,
   };
 }
 

@@ -24,6 +24,7 @@ import {
   updatePlanText,
   type UpdateImpact,
 } from './update-plan.ts';
+import { assertEtcdQuotaApplies } from './etcd-quota.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepareUpdateZone(
@@ -51,6 +52,7 @@ export async function prepareUpdateZone(
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
     const planned = (id: string) => planUpdate(manifest, { spec, imageId: id }, nodeUserData);
     const update = planned(imageId);
+    await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
     await assertImageAndInstanceTypesAvailable(
       aws,

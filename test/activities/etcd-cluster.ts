@@ -19,14 +19,15 @@ export interface EtcdCluster {
   /** Has the endpoints of all slots, including those without a running member. */
   readonly access: EtcdAccess;
   readonly places: readonly MemberSlot[];
-  /** Starts the member of a slot. `beside` lists the existing members. */
-  start(place: MemberSlot, beside?: readonly MemberSlot[]): Promise<void>;
+  /** Starts the member of a slot. `beside` lists the other members, which exist unless `state` is `new`. */
+  start(place: MemberSlot, beside?: readonly MemberSlot[], state?: 'new' | 'existing'): Promise<void>;
   /** Kills a member with SIGKILL, like a power failure. */
   kill(place: MemberSlot): Promise<void>;
   stop(): Promise<void>;
 }
 
-export async function openEtcdCluster(size: number): Promise<EtcdCluster> {
+/** @param variables additional environment variables of the members */
+export async function openEtcdCluster(size: number, variables: NodeJS.ProcessEnv = {}): Promise<EtcdCluster> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-etcd-'));
   const files = await writeCertificates(folder);
   const places: MemberSlot[] = [];
@@ -54,7 +55,7 @@ export async function openEtcdCluster(size: number): Promise<EtcdCluster> {
       certFile: files.clientCert,
       keyFile: files.clientKey,
     },
-    start: async (place, beside = []) => {
+    start: async (place, beside = [], state = beside.length === 0 ? 'new' : 'existing') => {
       const options = {
         name: place.name,
         'data-dir': join(folder, place.name),
@@ -63,7 +64,7 @@ export async function openEtcdCluster(size: number): Promise<EtcdCluster> {
         'listen-peer-urls': place.peerUrl,
         'initial-advertise-peer-urls': place.peerUrl,
         'initial-cluster': [...beside, place].map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(','),
-        'initial-cluster-state': beside.length === 0 ? 'new' : 'existing',
+        'initial-cluster-state': state,
         'cert-file': files.serverCert,
         'key-file': files.serverKey,
         'trusted-ca-file': files.ca,
@@ -73,7 +74,7 @@ export async function openEtcdCluster(size: number): Promise<EtcdCluster> {
         'election-timeout': '500',
       };
       const args = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
-      running.set(place.name, spawn(etcd, args, { stdio: 'ignore' }));
+      running.set(place.name, spawn(etcd, args, { stdio: 'ignore', env: { ...process.env, ...variables } }));
     },
     kill,
     stop: async () => {

@@ -92,7 +92,7 @@ export class Cloud {
     if (this.#interruption?.during === call)
       this.#stop ??= this.#interruption.by(() => this.#held, workflowId);
     await this.#stopped(activity);
-    const reply = this.#reply(call, input) ?? this.#reply(activity, input);
+    const reply = await (this.#reply(call, input) ?? this.#reply(activity, input));
     if (reply instanceof Failing) reply.throw();
     const usual = await this.#usual(activity, input, this.#worldOf(workflowId));
     const isPartial = typeof usual === 'object' && !Array.isArray(usual);

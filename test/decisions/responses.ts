@@ -11,6 +11,7 @@ import { planResponses } from './plan-responses.ts';
 import { serviceResponses } from './service-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
+import { etcdUsage } from '../domain/etcd-usage-fixture.ts';
 
 const nothing = (): undefined => undefined;
 const NO_PODS = {
@@ -104,6 +105,9 @@ export const defaultResponses: Responses = {
     predictQuorumAfterChange([], { change: 'add-learner', name, peerUrl }),
   'etcd.releases': nothing,
   'etcd.spares': nothing,
+  'etcd.usage': ({ cluster }) => etcdUsage([[9, 9]], cluster),
+  'etcd.defragment': () => ({ sizeBytes: 2 ** 20, usedBytes: 2 ** 20, quotaBytes: 2 ** 31 }),
+  'etcd.disarm': nothing,
   'etcd.remove': nothing,
 
   'secrets.switch': (_, world) =>

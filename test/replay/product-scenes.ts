@@ -47,6 +47,7 @@ export async function recordProduct(): Promise<void> {
         await good('zone', 'adopt', zone, '--yes');
         await good('migrate', zone, '--image', renamedRecipe(), '--yes');
         await good('etcd', 'prove', zone);
+        await good('etcd', 'defrag', zone, '--force', '--yes');
         await good('op', 'clean-up');
         await good('etcd', 'restore', zone, 'latest', '--yes');
         await good('zone', 'promote', zone, '--withdraw', '--yes');

@@ -47,6 +47,7 @@ export const GATE_FILES = {
     'test/decisions/upgrade-zone.test.ts': 0.8,
     'test/domain/keeper-simulation.test.ts': 0.8,
     'test/domain/pki-lint.test.ts': 0.2,
+    'test/operations/etcd-upkeep.test.ts': 0.8,
     'test/project/json-page.test.ts': 0.5,
     'test/project/touch-count.test.ts': 1.8,
     'test/requests/charts.test.ts': 0.1,
@@ -74,6 +75,7 @@ export const GATE_FILES = {
   // The first file creates the zone. Files that replace its machines or change its backup rules come last.
   'shared zone': {
     'test/zone/etcd-backup.test.ts': 3,
+    'test/zone/etcd-upkeep.test.ts': 0.7,
     'test/zone/discovery.test.ts': 0.7,
     'test/zone/people.test.ts': 1.5,
     'test/zone/logs.test.ts': 1,

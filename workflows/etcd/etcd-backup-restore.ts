@@ -21,6 +21,7 @@ import { requireActiveZone, verifyBackupByRestoring } from './proof.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
+import { defragmentEtcdWhenDue } from './defragment-when-due.ts';
 
 export interface EtcdBackupResult {
   readonly backup: string;
@@ -49,6 +50,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     );
     exemptBackupFromRollback(operation);
     const retained = await applyRetention(operation, input);
+    await defragmentEtcdWhenDue(input);
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,

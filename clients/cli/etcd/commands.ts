@@ -14,6 +14,7 @@ import type { RestoreObjectsOptions } from '../../requests/restore-objects.ts';
 import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
+import { addEtcdUpkeepCommands } from './upkeep.ts';
 
 interface BackUpOptions extends CadenceOptions {
   readonly keepLast?: number;
@@ -27,7 +28,7 @@ const ZONE = 'zone name';
 const BACKUP = 'backup name, a unique part of it, or "latest"';
 
 export function addEtcdCommands(program: CliCommand): void {
-  const etcd = program.command('etcd').description("back up and restore a zone's etcd");
+  const etcd = program.command('etcd').description("back up, restore and maintain a zone's etcd");
   setStartOperationAction(
     etcd
       .command('backup')
@@ -71,6 +72,7 @@ export function addEtcdCommands(program: CliCommand): void {
     },
   );
   addBackupCommands(etcd);
+  addEtcdUpkeepCommands(etcd);
   setStartOperationAction(
     etcd
       .command('prove')

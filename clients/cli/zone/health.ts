@@ -6,6 +6,7 @@ import type { MachineZonewrightVersion } from '../../../domain/zone/state/releas
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
+import { etcdWarnings } from '../../../domain/etcd/upkeep.ts';
 
 export function addHealthCommands(zone: CliCommand): void {
   zone
@@ -47,7 +48,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   return withTemporal(async ({ client, context }) => {
     const manifest = await findActiveZone(name, context);
     const { zone, domain } = manifest;
-    const [found, releases, certificates, warnings] = await Promise.all([
+    const [found, releases, certificates, backupWarnings] = await Promise.all([
       queryZoneHealth(client, manifest),
       tryListMachineSoftwareVersions(context, manifest, new BestEffortReader()),
       readZoneCertificates(context, manifest),
@@ -55,7 +56,8 @@ async function health(output: Output, name: string): Promise<ExitCode> {
     ]);
     const expired = expiryProblems(certificates, 'expired');
     if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
-    const { layers } = found;
+    const { layers, etcd } = found;
+    const warnings = [...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)), ...backupWarnings];
     const healthy = expired.length === 0 && layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [
       [layer, state, first],
@@ -69,7 +71,16 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...warnings.map((warning) => `warning: ${warning}`),
     ].join('\n');
     output.result(
-      { format: 'health/1', zone, healthy, layers, ...(releases && { releases }), certificates, warnings },
+      {
+        format: 'health/1',
+        zone,
+        healthy,
+        layers,
+        ...(etcd && { etcd }),
+        ...(releases && { releases }),
+        certificates,
+        warnings,
+      },
       text,
     );
     return healthy ? EXIT.done : EXIT.failed;

@@ -62,6 +62,8 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   UpgradeZone: { optional: ['cluster.made'] },
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
+  MaintainEtcd: { fenced: true, activities: ['etcd.usage', 'etcd.defragment', 'etcd.disarm'] },
+  EtcdBackupRestore: { optional: ['etcd.usage'] },
   NodeJoin: { fenced: true },
   NodeRemove: { fenced: true, activities: REMOVING },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },

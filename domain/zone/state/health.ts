@@ -1,5 +1,6 @@
 /** A zone's health, by layer in dependency order. The first unhealthy layer is the likely cause. */
 import { truncateLines } from '../../text/truncate.ts';
+import type { EtcdUsage } from '../../etcd/upkeep.ts';
 
 export type ClusterComponentName =
   'etcd' | 'API server' | 'controllers' | 'kubelets' | 'proxies' | 'network' | 'DNS' | 'routers';
@@ -27,6 +28,8 @@ export interface ClusterHealth {
   readonly layers: readonly ClusterComponentHealth[];
   /** Ids of unresponsive instances, by the source that reports them. */
   readonly silent: Readonly<Partial<Record<FailureDetector, readonly string[]>>>;
+  /** The size and alarms of each etcd cluster that responded. Borders before 0.3.0 do not report them. */
+  readonly etcd?: readonly EtcdUsage[];
 }
 
 /** Extra time that a health check may take per machine, in milliseconds. */

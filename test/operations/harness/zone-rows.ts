@@ -28,6 +28,7 @@ import type { Laboratory } from './laboratory.ts';
 import { createStrayVpc } from '../../system/stray-vpc.ts';
 import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
+import { planEtcdMaintenance } from '../../../domain/zone/operations/maintain-etcd.ts';
 
 export interface ZoneRow {
   readonly name: string;
@@ -188,6 +189,18 @@ const migrate: ZoneStep = {
   },
 };
 
+const defragment: ZoneStep = {
+  type: 'MaintainEtcd',
+  prepare: async (lab, zone, run) => {
+    const { bucket } = lab.context.store;
+    const manifest = await manifestOf(lab, zone);
+    const request = { task: 'defrag', force: true, corrupt: false } as const;
+    const { hash } = planEtcdMaintenance(manifest, request);
+    const start = startOn(manifest, run, 'defrag', { ...request, bucket, approvedPlan: hash });
+    return { ...start, counts: ['zone', 'cleared'] };
+  },
+};
+
 const checkDrift: ZoneStep = {
   type: 'CheckDrift',
   prepare: async (lab, zone, run) =>
@@ -220,6 +233,7 @@ export const ZONE_ROWS: readonly ZoneRow[] = [
     steps: [checkDrift, adopt, migrate],
     skipsAbort: true,
   },
+  { name: 'etcd is defragmented', steps: [defragment], skipsAbort: true },
   { name: 'the leftovers of a lost zone are wiped', steps: [wipe], skipsAbort: true },
   { name: 'etcd is backed up, and the backup is proven again', steps: [backUp, proveBackup] },
   { name: 'a service is applied, rolled and removed', steps: [applyService, rollService, removeService] },
