@@ -1,11 +1,15 @@
 /** A CLI sends the hash of the plan that it showed, and a worker of another release must compute the same hash. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { withDeprecatedServiceChangeFields } from '../../clients/terminal/deprecated-fields.ts';
 import { type PlannerDependencies, planners } from '../../domain/planners.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { planUpdate } from '../../domain/zone/operations/update.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 /** Computed by the code of 0.2.0 from the same zone and service. */
@@ -60,4 +64,15 @@ suite('hashes of service plans', () => {
     assert.notEqual(other.roll, RELEASED.withoutSoak.roll);
     assert.notEqual(other.apply, RELEASED.withoutSoak.apply);
   });
+});
+
+test('an update that replaces every machine of a zone of 0.2.0 has the hash that 0.2.0 computes', () => {
+  const file = new URL('../fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json', import.meta.url);
+  const manifest = JSON.parse(readFileSync(file, 'utf8')) as ZoneManifest;
+  const { hash } = planUpdate(
+    manifest,
+    { spec: manifest.spec, imageId: 'ami-0fedcba9876543210' },
+    nodeUserData,
+  );
+  assert.equal(hash, '9699eac4daa07f42999fb90e7c3bca5d65072820714fd9c80e4c98d024a642c2');
 });
