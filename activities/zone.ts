@@ -105,7 +105,7 @@ export const createZoneMutations = ({
   backups,
   resourceSecrets,
 }: ZoneConnectionSettings) => ({
-  ...backupMutations(etcd, backups),
+  ...backupMutations(etcd, backups, kubernetes),
   ...bootstrapMutations(kubernetes),
   ...clusterResourceMutations(kubernetes),
   ...etcdHealthMutations(etcd),

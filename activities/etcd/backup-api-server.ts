@@ -6,6 +6,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import type { Etcd3 } from 'etcd3';
 import forge from 'node-forge';
 import { MINUTE } from '../../domain/durations.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
@@ -55,9 +56,9 @@ export async function withBackupApiServer<T>(
       throw refuse(`its SHA-256 is ${object.sha256}, expected ${snapshot.sha256}`);
     reportProgress('restoring the snapshot into a scratch etcd');
     try {
-      return await withRestoredEtcd(access.scratch, workDir, file, signal, async () => {
+      return await withRestoredEtcd(access.scratch, workDir, file, signal, async (etcd) => {
         await rm(file);
-        return withScratchApiServer({ ...launch, workDir, waitFor: ALL_APIS_SERVED }, signal, use);
+        return withScratchApiServer({ ...launch, workDir, etcd, waitFor: ALL_APIS_SERVED }, signal, use);
       });
     } catch (error) {
       throw error instanceof SnapshotRejected ? refuse(error.message, error) : error;
@@ -97,8 +98,9 @@ const START_TIMEOUT_MS = 5 * MINUTE;
 const GO_MEMORY_LIMIT = '512MiB';
 
 interface Launch extends PreparedApiServer {
-  /** The directory of a running scratch etcd. */
+  /** The directory of a running scratch etcd, and a client of it. */
   readonly workDir: string;
+  readonly etcd: Etcd3;
   /** The path that must return 200 before the API server is used. */
   readonly waitFor: string;
 }
@@ -110,6 +112,7 @@ export async function withScratchApiServer<T>(
   use: (kubernetes: KubernetesAccess) => Promise<T>,
 ): Promise<T> {
   reportProgress('starting an API server on the restored data');
+  await clearAlarms(launch.etcd);
   const files = await writeFiles(launch);
   const port = await findFreePort();
   const kubernetes: KubernetesAccess = {
@@ -130,6 +133,13 @@ export async function withScratchApiServer<T>(
     await server.kill();
     await closeApiServerConnectionPool(kubernetes);
   }
+}
+
+/** A snapshot contains its source's alarms. They make etcd read-only, and an API server exits if it cannot write. */
+async function clearAlarms(etcd: Etcd3): Promise<void> {
+  const { alarms } = await etcd.maintenance.alarm({ action: 'Get' });
+  for (const { alarm, memberID } of alarms)
+    await etcd.maintenance.alarm({ action: 'Deactivate', alarm, memberID });
 }
 
 const flagsOf = ({ workDir, serviceCidr }: Launch, files: ApiServerFiles, port: number): string[] => [

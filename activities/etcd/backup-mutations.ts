@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import type { Etcd3 } from 'etcd3';
@@ -17,16 +16,14 @@ import {
   type ProofEvidence,
   type RestoredState,
 } from '../../domain/etcd/proof.ts';
+import type { BackupApiServerSettings } from '../../domain/etcd/recovery-set.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
+import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { uploadStream } from '../cloud/store/upload.ts';
+import { CORE_API_SERVED, prepareApiServer, withScratchApiServer } from './backup-api-server.ts';
+import { readCanary, writeCanary } from './backup-canary.ts';
 import { formatMegabytes, reportProgress, throttledProgress } from './progress.ts';
-import {
-  requireDiskSpace,
-  SnapshotRejected,
-  withRestoredEtcd,
-  withScratchFolder,
-  type ScratchEtcdSettings,
-} from './scratch.ts';
+import { SnapshotRejected, withRestoredEtcd } from './scratch.ts';
 import {
   writeSnapshotMarker,
   streamSnapshot,
@@ -36,7 +33,7 @@ import {
   type SnapshotSourceMember,
 } from './snapshot.ts';
 import { hashAtRevision, countKeysAtRevision } from './state.ts';
-import { downloadSnapshot, readSnapshotRecord } from './stored-snapshot.ts';
+import { readSnapshotRecord, withDownloadedSnapshot } from './stored-snapshot.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { BackupAccess } from '../zone-access.ts';
 
@@ -50,38 +47,49 @@ export interface SnapshotInput {
 export interface ProveBackupInput extends SnapshotInput {
   /** Id of the operation that proves the backup. */
   readonly operation: string;
+  /** Present if the backup has a recovery set, whose key has been delivered. Borders before 0.3.0 ignore it. */
+  readonly apiServer?: BackupApiServerSettings;
 }
 
-export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess) => ({
+/** @param kubernetes the zone's API server; without it, backups get no canary Secret */
+export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernetes?: KubernetesAccess) => ({
   /**
    * Streams an etcd snapshot into the backup's folder and returns its metadata. Each attempt uploads to a new key;
    * `backup.settle` records the successful one and deletes the others.
    */
   'etcd.snapshot': asActivity('back up etcd', async (input: SnapshotInput): Promise<SnapshotRecord> => {
     const signal = Context.current().cancellationSignal;
+    // The canary comes first, so that a member which has reached the marker's revision has it too.
+    const canary = kubernetes && access.apiServer && (await writeCanary(kubernetes, signal));
     const mark = await writeSnapshotMarker(etcd);
-    return withEtcdMemberForSnapshot(etcd, mark, (member) => takeSnapshot(s3, input, member, mark, signal));
+    const record = await withEtcdMemberForSnapshot(etcd, mark, (member) =>
+      takeSnapshot(access.s3, input, member, mark, signal),
+    );
+    return { ...record, ...canary };
   }),
 
   /**
    * Downloads the recorded snapshot version, restores it into a scratch etcd and compares the result with the record.
+   * Then it reads the canary Secret through an API server on that etcd.
    * A mismatch is returned as a verdict, not thrown. `backup.proven` stores the verdict next to the snapshot.
    */
   'etcd.prove': asActivity('prove the backup', async (input: ProveBackupInput): Promise<ProofRecord> => {
     const signal = Context.current().cancellationSignal;
     const startedAt = new Date().toISOString();
     const name = { bucket: input.bucket, key: backupKeys(input.folder).record };
-    const record = await readSnapshotRecord(s3, name, signal);
+    const record = await readSnapshotRecord(access.s3, name, signal);
     if (!record)
       throw new ZonewrightError('GateFailed', `Cannot prove backup "${input.backup}": it has no snapshot`);
-    const evidence = await gatherEvidence(s3, scratch, input.bucket, record, signal);
+    const evidence = await gatherEvidence(access, input, record, signal);
     const checks = checkRestoredSnapshot(record, evidence);
+    const secretNotRead = whySecretIsNotRead(record, input.apiServer);
     return {
       format: 1,
       backup: input.backup,
       operation: input.operation,
       verdict: proofVerdict(checks),
       checks,
+      ...(secretNotRead === undefined ? {} : { secretNotRead }),
       object: {
         key: record.key,
         versionId: record.versionId,
@@ -135,30 +143,38 @@ async function* prepend(first: IteratorResult<Buffer, void>, rest: AsyncGenerato
   yield* rest;
 }
 
-/** Disk space reserved for etcd's write-ahead log, which is allocated in 64 MB files. */
-const WAL_BYTES = 128 * 1024 * 1024;
+/** Why the proof of a snapshot cannot read a canary Secret. `undefined` if it can, or if the border wrote none. */
+function whySecretIsNotRead(
+  { canary, noCanary }: SnapshotRecord,
+  settings: BackupApiServerSettings | undefined,
+): string | undefined {
+  if (noCanary !== undefined) return `the zone's API server did not accept the canary Secret: ${noCanary}`;
+  return canary !== undefined && settings === undefined ? 'the backup has no recovery set' : undefined;
+}
 
 /** Downloads and restores the recorded snapshot. Returns its size and hash, and the state of the restored etcd. */
 async function gatherEvidence(
-  s3: S3Client,
-  scratch: ScratchEtcdSettings,
-  bucket: string,
+  access: BackupAccess,
+  { bucket, apiServer: settings }: ProveBackupInput,
   record: SnapshotRecord,
   signal: AbortSignal,
 ): Promise<ProofEvidence> {
-  await requireDiskSpace(scratch.folder, 2 * record.bytes + WAL_BYTES);
-  return withScratchFolder(scratch, async (workDir) => {
-    const file = join(workDir, 'snapshot.db');
-    const object = await downloadSnapshot(s3, { bucket, record, file }, signal);
+  const apiServer = record.canary && settings && (await prepareApiServer(access, settings));
+  return withDownloadedSnapshot(access, bucket, record, signal, async ({ workDir, file, object }) => {
     if (object === undefined) return {};
     reportProgress('restoring the snapshot into a scratch etcd');
     try {
-      const restored = await withRestoredEtcd(scratch, workDir, file, signal, async (client) => {
+      return await withRestoredEtcd(access.scratch, workDir, file, signal, async (etcd) => {
         await rm(file);
         reportProgress('verifying the restored data');
-        return stateOf(client, record);
+        const evidence = { object, restored: await stateOf(etcd, record) };
+        const isDamaged = proofVerdict(checkRestoredSnapshot(record, evidence)) === 'not proven';
+        if (apiServer === undefined || isDamaged) return evidence;
+        // The API server comes last, because it writes to the scratch etcd.
+        const launch = { ...apiServer, workDir, etcd, waitFor: CORE_API_SERVED };
+        const canary = await withScratchApiServer(launch, signal, (api) => readCanary(api, etcd, signal));
+        return { ...evidence, canary };
       });
-      return { object, restored };
     } catch (error) {
       if (!(error instanceof SnapshotRejected)) throw error;
       return { object, refused: error.message.replaceAll(`${workDir}/`, '') };

@@ -206,7 +206,7 @@ class DocumentCopier {
     try {
       const object = await readObject(this.#s3, location, this.#signal, MAX_LARGE_OBJECT_BYTES);
       if (object === undefined) {
-        if (!optional) this.missing.push({ key, because: 'it is not in the zone store' });
+        if (!optional) this.missing.push({ key, because: 'it was not in the zone store' });
         return undefined;
       }
       const parsed = parse?.(object.text);

@@ -54,7 +54,14 @@ export const backupKeyMutations = (clients: Store, { bucket }: StoreSettings) =>
       const document = encryptionKeyOfRecoverySet(set);
       if (document?.sealed === undefined) return { serviceCidr };
       const { key } = parseStoredJsonText(sealedKeySchema, document.text, `"${document.key}" of "${folder}"`);
-      const privateKey = await decryptWithKmsDataKey(clients.kms, key, document.sealed.place, signal);
+      const privateKey = await decryptWithKmsDataKey(clients.kms, key, document.sealed.place, signal).catch(
+        (cause: Error) => {
+          // Node's crypto has no code for this error, and an unknown error would be retried.
+          if (!cause.message.includes('unable to authenticate data')) throw cause;
+          const message = `Cannot open "${document.key}" in the recovery set of "${folder}": it is damaged`;
+          throw new ZonewrightError('GateFailed', message, { cause });
+        },
+      );
       // All backups with the same key share one id, so a border's folder does not grow with each backup.
       const keyId = hash('sha256', key.ciphertext).slice(0, 16);
       const secret = { id: backupKeySecretId(keyId), text: encryptionConfigurationFor(privateKey) };

@@ -76,9 +76,12 @@ export function previewRetentionAfterNextBackup(backups: readonly Backup[], reco
 
 function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
   const { backup, verdict, notCompared, snapshot, removed, notRemoved } = result;
+  const { secretNotRead, missingFromRecoverySet = [] } = result;
   return [
     `${backup}: ${verdict}, ${formatMegabytes(snapshot.bytes)}, ${snapshot.keys} keys, revision ${snapshot.lastRevision}`,
     ...(notCompared === '' ? [] : [`not compared: ${notCompared}`]),
+    ...(secretNotRead === undefined ? [] : [`no Secret was read: ${secretNotRead}`]),
+    ...missingFromRecoverySet.map((key) => `warning: the recovery set lacks "${key}"`),
     ...removed.map((one) => `removed ${one}`),
     ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),
   ].join('\n');

@@ -64,6 +64,13 @@ export type BackupStartRecord = z.output<typeof backupStartRecordSchema>;
 const stateHash = z.object({ hash: z.string(), compactRevision: z.string() });
 export type EtcdStateHash = z.output<typeof stateHash>;
 
+/** The Secret that each backup writes through the zone's API server, and that its proof reads back. */
+export const CANARY_SECRET = { namespace: 'kube-system', name: 'zonewright-backup-canary' } as const;
+
+/** One version of the canary Secret: the etcd revision of its write, and the SHA-256 of its random value. */
+const canarySchema = z.object({ revision: z.string(), sha256: z.string() });
+export type Canary = z.output<typeof canarySchema>;
+
 /** The state of the source etcd at the time of the snapshot, and the S3 object's metadata. */
 export const snapshotRecordSchema = z.object({
   format: z.literal(1),
@@ -78,6 +85,10 @@ export const snapshotRecordSchema = z.object({
   partsSha256: z.string(),
   /** A marker key written just before the snapshot; absent if an etcd alarm blocked the write. */
   nonce: z.object({ key: z.string(), value: z.string(), revision: z.string() }).optional(),
+  /** The canary Secret, written just before the nonce. Borders of 0.1.0 and 0.2.0 write none. */
+  canary: canarySchema.optional(),
+  /** Why the API server did not accept the canary Secret. */
+  noCanary: z.string().optional(),
   /** The source's active etcd alarms. */
   alarms: z.array(z.string()),
   /** A revision that the snapshot must contain: the nonce's, or else the source's last one before the snapshot. */
@@ -121,6 +132,11 @@ export const proofRecordSchema = z.object({
   operation: z.string().min(1),
   verdict: z.enum(['proven', 'partly proven', 'not proven']),
   checks: z.array(proofCheck),
+  /**
+   * Why the proof read no canary Secret. It is not a check that was "not compared", because `latest` would then skip the
+   * backups of a zone whose API server is down.
+   */
+  secretNotRead: z.string().optional(),
   /** The S3 object that was downloaded for the restore. */
   object: z.object({ key: z.string(), versionId: z.string(), sha256: z.string(), bytes: z.number() }),
   /** The etcd version used for the restore. */

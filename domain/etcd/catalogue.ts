@@ -49,6 +49,8 @@ export interface Backup {
   readonly startedAt: string;
   readonly claim?: BackupStartRecord;
   readonly snapshot?: SnapshotRecord;
+  /** Whether the folder has `recovery.json`. Without it, the backup can be restored only into its own zone. */
+  readonly hasRecoverySet?: boolean;
   /** The results of the backup's restore tests, latest first. */
   readonly proofs: readonly ProofRecord[];
   /** One error for each document that cannot be read. */
@@ -89,6 +91,7 @@ interface Folder extends BackupDates {
   readonly folder: string;
   readonly claim: BackupStartRecord | undefined;
   readonly snapshot: SnapshotRecord | undefined;
+  readonly hasRecoverySet: boolean;
   readonly proofs: readonly StoredProof[];
   readonly unreadable: readonly string[];
 }
@@ -114,14 +117,16 @@ async function readFolder(
     Promise.all(inside.filter(({ key }) => key.startsWith(keys.proofs)).map(readProof)),
   ]);
   const storedAt = Math.min(...inside.map(({ modifiedAt }) => modifiedAt.getTime()));
-  return { backup, folder, claim, snapshot, proofs: proofs.flat(), storedAt, unreadable };
+  const hasRecoverySet = has(keys.recoverySet);
+  return { backup, folder, claim, snapshot, hasRecoverySet, proofs: proofs.flat(), storedAt, unreadable };
 }
 
 function backupOf(documents: Folder, startedAt: string, now: number): Backup {
-  const { backup, folder, claim, snapshot, proofs, unreadable } = documents;
+  const { backup, folder, claim, snapshot, hasRecoverySet, proofs, unreadable } = documents;
   const found = {
     ...(claim === undefined ? {} : { claim }),
     ...(snapshot === undefined ? {} : { snapshot }),
+    hasRecoverySet,
     proofs: latestProofFirst(proofs, documents, startedAt),
   };
   if (unreadable.length > 0)

@@ -1,4 +1,4 @@
-import type { ProofCheck, ProofRecord, SnapshotRecord, EtcdStateHash } from './backup.ts';
+import type { Canary, ProofCheck, ProofRecord, SnapshotRecord, EtcdStateHash } from './backup.ts';
 
 /**
  * The state of a scratch etcd after the snapshot was restored into it. `because` explains a value that is unavailable.
@@ -10,6 +10,9 @@ export interface RestoredState {
   readonly hash: EtcdStateHash | { readonly because: string };
 }
 
+/** The canary Secret as an API server on the restored etcd returned it, or why it could not. */
+export type RestoredCanary = (Canary & { readonly isEncrypted: boolean }) | { readonly because: string };
+
 /** The results of a proof's stages. Each stage runs only if the previous one succeeded. */
 export interface ProofEvidence {
   /** The downloaded object; absent if S3 does not have that version. */
@@ -17,12 +20,13 @@ export interface ProofEvidence {
   /** The error if etcdutl could not restore the snapshot, or etcd could not start from the restored data. */
   readonly refused?: string;
   readonly restored?: RestoredState;
+  readonly canary?: RestoredCanary;
 }
 
 /** Compares a snapshot's record with the results of restoring it. */
 export function checkRestoredSnapshot(
   record: SnapshotRecord,
-  { object, refused, restored }: ProofEvidence,
+  { object, refused, restored, canary }: ProofEvidence,
 ): ProofCheck[] {
   if (object === undefined) {
     const text = `version ${record.versionId} of "${record.key}" does not exist`;
@@ -34,7 +38,21 @@ export function checkRestoredSnapshot(
   ];
   if (refused !== undefined) checks.push({ check: 'restore', outcome: 'differs', text: refused });
   if (restored !== undefined) checks.push(...stateChecks(record, restored));
+  if (canary !== undefined && record.canary !== undefined) checks.push(canaryCheck(record.canary, canary));
   return checks;
+}
+
+function canaryCheck(written: Canary, found: RestoredCanary): ProofCheck {
+  const check = 'Secret';
+  if ('because' in found) return { check, outcome: 'differs', text: found.because };
+  // A concurrent backup may have written the canary again before this snapshot began.
+  const isLater = BigInt(found.revision) > BigInt(written.revision);
+  if (isLater || (found.revision === written.revision && found.sha256 === written.sha256)) {
+    const form = found.isEncrypted ? "decrypted with the recovery set's key" : 'stored unencrypted';
+    return { check, outcome: 'same', text: `revision ${found.revision}, ${form}` };
+  }
+  const describe = ({ sha256, revision }: Canary): string => `SHA-256 ${sha256} at revision ${revision}`;
+  return compared(check, describe(found), describe(written));
 }
 
 function stateChecks(record: SnapshotRecord, { revision, nonce, keys, hash }: RestoredState): ProofCheck[] {

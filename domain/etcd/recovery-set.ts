@@ -61,6 +61,9 @@ export const findRecoveryDocument = (set: RecoverySet, key: string): RecoveryDoc
 const describe = (set: RecoverySet, key: string): string =>
   `"${key}" in the recovery set of backup "${set.backup}"`;
 
+const missingError = (set: RecoverySet, { key, because }: RecoverySet['missing'][number]): ZonewrightError =>
+  new ZonewrightError('InvalidInput', `Cannot find ${describe(set, key)}: ${because}`);
+
 /** The zone's manifest at the time of the backup. */
 export function manifestOfRecoverySet(set: RecoverySet): ZoneManifest {
   const key = manifestKey(set.zone);
@@ -73,16 +76,23 @@ export function manifestOfRecoverySet(set: RecoverySet): ZoneManifest {
 export function servicesOfRecoverySet(set: RecoverySet): ServicesRecord {
   const key = servicesRecordKey(set.zone);
   const lost = set.missing.find((one) => one.key === key);
-  if (lost !== undefined)
-    throw new ZonewrightError('InvalidInput', `Cannot find ${describe(set, key)}: ${lost.because}`);
+  if (lost !== undefined) throw missingError(set, lost);
   const document = findRecoveryDocument(set, key);
   const record = document && parseStoredJsonText(servicesRecordSchema, document.text, describe(set, key));
   return currentServicesRecord({ zone: set.zone, createdAt: set.zoneCreatedAt }, record);
 }
 
-/** The sealed key that encrypts the backup's Secrets, or `undefined` if the zone had none. */
-export const encryptionKeyOfRecoverySet = (set: RecoverySet): RecoveryDocument | undefined =>
-  set.documents.find(({ sealed }) => sealed?.place.endsWith(`/pki/${SECRETS_ENCRYPTION_KEY.id}/key.sealed`));
+/**
+ * The sealed key that encrypts the backup's Secrets, or `undefined` if the zone had none.
+ *
+ * @throws {ZonewrightError} `InvalidInput` if the zone had a key that could not be copied
+ */
+export function encryptionKeyOfRecoverySet(set: RecoverySet): RecoveryDocument | undefined {
+  const suffix = `/pki/${SECRETS_ENCRYPTION_KEY.id}/key.sealed`;
+  const lost = set.missing.find(({ key }) => key.endsWith(suffix));
+  if (lost !== undefined) throw missingError(set, lost);
+  return set.documents.find(({ sealed }) => sealed?.place.endsWith(suffix));
+}
 
 /**
  * Returns the set with its KMS ciphertexts replaced, for example to move it to another KMS key.

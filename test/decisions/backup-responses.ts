@@ -18,6 +18,7 @@ const snapshotOf = (backup: string, folder: string): SnapshotRecord => ({
   alarms: [],
   hash: { hash: '1', compactRevision: '-1' },
   nonce: { key: '/zonewright/nonce', value: 'n', revision: '899' },
+  canary: { revision: '898', sha256: 'cd'.repeat(32) },
   source: { member: 'director-0', memberId: '1', clusterId: '1', version: '3.6.0' },
   startedAt: AT,
   endedAt: AT,
@@ -44,6 +45,8 @@ export const backupResponses: Pick<Responses, BackupActivity> = {
       ...(state === 'abandoned' ? {} : { snapshot: snapshotOf(backup, folder) }),
     };
   },
+  'backup.collect': () => ({ missing: [] }),
+  'backup.deliverKey': () => ({ keyId: '0123456789abcdef', serviceCidr: '10.96.0.0/16' }),
   'backup.settle': () => ({ ended: 0, deleted: 0 }),
   'backup.proven': ({ folder }) => ({ key: `${folder}proofs/one.json` }),
   'backup.retain': () => ({ removed: [] }),

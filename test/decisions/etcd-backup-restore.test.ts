@@ -17,7 +17,83 @@ const BACKUP = 'folder';
 const world = activeZone();
 
 decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
-  { when: 'the backup is proven', then: 'done', left: [BACKUP] },
+  {
+    when: 'the backup is proven with the key from its recovery set',
+    answers: { 'etcd.prove': ({ apiServer }) => (apiServer?.keyId === undefined ? DAMAGED : DEFAULT_REPLY) },
+    then: 'done',
+    left: [BACKUP],
+    check: ({ cloud }) =>
+      assert.deepEqual(
+        cloud.calls.filter((call) => /^(backup|etcd)\./.test(call)),
+        [
+          'etcd.snapshot',
+          'backup.collect',
+          'backup.settle',
+          'backup.deliverKey',
+          'etcd.prove',
+          'backup.proven',
+          'backup.retain',
+        ],
+      ),
+  },
+  {
+    when: 'a border of 0.2.0 writes no canary, so that no key is needed',
+    answers: { 'etcd.snapshot': { canary: undefined }, 'backup.deliverKey': fails('CloudRefused') },
+    then: 'done',
+    left: [BACKUP],
+    check: ({ cloud }) => assert.ok(cloud.calls.includes('backup.collect')),
+  },
+  {
+    when: 'the API server is down and the recovery set lacks a document',
+    answers: {
+      'etcd.prove': { secretNotRead: 'refused' },
+      'backup.collect': { missing: ['secrets/a.json'] },
+    },
+    then: 'done',
+    left: [BACKUP],
+    check: async (run) =>
+      assert.partialDeepStrictEqual((await run.end()).result, {
+        verdict: 'proven',
+        secretNotRead: 'refused',
+        missingFromRecoverySet: ['secrets/a.json'],
+      }),
+  },
+  {
+    when: 'the recovery set cannot be stored',
+    answers: { 'backup.collect': fails('CloudRefused') },
+    input: { actor: 'schedule:nightly' },
+    then: 'CloudRefused',
+    message: /everything was undone/,
+  },
+  {
+    when: 'the border has no disk space for the proof of a scheduled backup',
+    answers: { 'etcd.prove': fails('GateFailed', '9 bytes of disk space are needed') },
+    input: { actor: 'schedule:nightly' },
+    then: 'GateFailed',
+    message: /disk space are needed.*is kept as unproven/,
+    left: [BACKUP],
+    check: ({ cloud }) =>
+      assert.deepEqual(
+        ['backup.proven', 'backup.retain'].map((call) => cloud.calls.includes(call)),
+        [false, true],
+      ),
+  },
+  {
+    when: 'the proof times out and the question does too',
+    answers: { 'etcd.prove': fails('GaveUp') },
+    asks: { 'failure-1': NO_ANSWER },
+    then: 'GaveUp',
+    message: /is kept as unproven/,
+    left: [BACKUP],
+  },
+  {
+    when: 'the key cannot be delivered',
+    answers: { 'backup.deliverKey': fails('CloudRefused') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'CloudRefused',
+    message: /is kept as unproven/,
+    left: [BACKUP],
+  },
   {
     when: 'not everything could be compared',
     answers: { 'etcd.prove': IN_PART },

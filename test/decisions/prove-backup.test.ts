@@ -9,7 +9,19 @@ const abandoned = world.copy();
 abandoned.backups = 'abandoned';
 
 decisionTable({ type: 'ProveBackup', world, input }, [
-  { when: 'the backup is intact', then: 'done' },
+  {
+    when: 'the backup is intact',
+    then: 'done',
+    changes: ['backup.deliverKey', 'etcd.prove', 'backup.proven'],
+  },
+  {
+    when: 'the backup has a canary but no recovery set',
+    answers: {
+      'backup.deliverKey': { keyId: undefined, serviceCidr: undefined },
+      'etcd.prove': ({ apiServer }) => (apiServer === undefined ? DEFAULT_REPLY : fails('GateFailed')),
+    },
+    then: 'done',
+  },
   {
     when: 'the backup is damaged',
     answers: {

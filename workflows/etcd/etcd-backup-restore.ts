@@ -2,11 +2,12 @@
  * EtcdBackupRestore: backs up a zone's etcd and proves the backup by restoring it.
  *
  * 1. Create the backup's folder in the zone store. Undo: delete the folder and its contents.
- * 2. Stream a snapshot into the folder, and record its metadata.
- * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept.
+ * 2. Stream a snapshot into the folder, add the recovery set, and record the snapshot's metadata.
+ * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept. If the proof cannot run, the
+ *    operation fails, but keeps the backup as unproven.
  * 4. Delete the backups that the retention rules no longer keep. No undo; a failure is only reported.
  */
-import { TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import {
   backupFolder,
   type BackupOrigin,
@@ -17,7 +18,12 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { requireActiveZone, verifyBackupByRestoring } from './proof.ts';
+import {
+  isDamagedBackupFailure,
+  RECOVERY_SET_PATCH,
+  requireActiveZone,
+  verifyBackupByRestoring,
+} from './proof.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -28,6 +34,10 @@ export interface EtcdBackupResult {
   readonly verdict: ProofRecord['verdict'];
   /** The checks that could not be made, as text. Empty if the backup is fully proven. */
   readonly notCompared: string;
+  /** Why the proof read no canary Secret through an API server. */
+  readonly secretNotRead?: string;
+  /** The first few zone store documents that the recovery set should hold but lacks. Absent if it is complete. */
+  readonly missingFromRecoverySet?: readonly string[];
   readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'keys' | 'lastRevision'>;
   /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
   readonly removed: readonly string[];
@@ -39,16 +49,10 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const { zone, bucket, limitMs } = input;
     const backup = operation.id;
     const origin = await requireActiveZone(operation, bucket, zone);
-    const snapshot = await takeBackup(operation, origin, bucket, limitMs / 2);
-    // If the verification fails, the user can retry it, or roll back, which deletes the backup.
-    const { verdict, checks } = await operation.askOnFailure('proof', () =>
-      operation.asStep(
-        'proof',
-        () => verifyBackupByRestoring(operation, { bucket, zone, backup }, limitMs / 3),
-        'restoring the backup into a scratch etcd',
-      ),
-    );
+    const { snapshot, missing } = await takeBackup(operation, origin, bucket, limitMs / 2);
+    const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot);
     exemptBackupFromRollback(operation);
+    // The backup is proven and kept. Copy it to the replica here, before retention deletes older ones.
     const retained = await applyRetention(operation, input);
     await defragmentEtcdWhenDue(input);
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
@@ -56,10 +60,52 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       backup,
       verdict,
       notCompared: skippedChecksText(checks),
+      ...(secretNotRead === undefined ? {} : { secretNotRead }),
+      ...(missing.length === 0 ? {} : { missingFromRecoverySet: missing }),
       snapshot: { key, versionId, bytes, sha256, keys, lastRevision },
       ...retained,
     };
   });
+
+/**
+ * Proves the new backup. If the proof finds damage, the user can retry it, or roll back, which deletes the backup. If
+ * the proof cannot run, the snapshot may well be the zone's best one, so a rollback keeps it.
+ */
+async function proveOrKeepUnproven(
+  operation: Operation,
+  input: InputOf<'EtcdBackupRestore'>,
+  snapshot: SnapshotRecord,
+): Promise<ProofRecord> {
+  const { zone, bucket, limitMs } = input;
+  const backup = operation.id;
+  try {
+    return await operation.askOnFailure('proof', () =>
+      operation.asStep(
+        'proof',
+        () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs / 3),
+        'restoring the backup into a scratch etcd',
+      ),
+    );
+  } catch (error) {
+    const couldNotRun =
+      error instanceof TemporalFailure && !isCancellation(error) && !isDamagedBackupFailure(error);
+    if (couldNotRun && patched(KEEP_UNPROVEN_PATCH)) {
+      operation.commit(`backup ${backup} is kept as unproven`, 'etcd-backup');
+      // Without retention, a border whose disk stays full would fill the bucket with unproven backups.
+      await applyRetention(operation, input);
+    }
+    throw error;
+  }
+}
+
+/** Patch id. Older runs delete a backup whose proof could not run. */
+const KEEP_UNPROVEN_PATCH = 'backup-keep-unproven';
+
+export interface TakenBackup {
+  readonly snapshot: SnapshotRecord;
+  /** The first few documents that the recovery set lacks. */
+  readonly missing: readonly string[];
+}
 
 /** Takes an etcd backup named after the operation, without verifying it. A rollback deletes the backup. */
 export async function takeBackup(
@@ -67,7 +113,7 @@ export async function takeBackup(
   origin: BackupOrigin,
   bucket: string,
   limitMs: number,
-): Promise<SnapshotRecord> {
+): Promise<TakenBackup> {
   const { zone } = origin;
   const backup = operation.id;
   const folder = backupFolder(zone, backup);
@@ -84,8 +130,13 @@ export async function takeBackup(
       },
     );
   const record = await operation.asStep('snapshot', stream, 'streaming etcd to the zone store');
+  // The set follows the snapshot, so that it has every key that the snapshot's Secrets can be encrypted with. It
+  // precedes the metadata, so that a backup is not listed as complete without it.
+  const { missing } = patched(RECOVERY_SET_PATCH)
+    ? await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set')
+    : { missing: [] };
   await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
-  return record;
+  return { snapshot: record, missing };
 }
 
 const claimStep = (operation: Operation, origin: BackupOrigin, bucket: string): PlannedStep => {

@@ -1,15 +1,27 @@
 import { MINUTE } from '../../domain/durations.ts';
-import { ApplicationFailure } from '@temporalio/workflow';
-import { backupFolder, type BackupOrigin, type ProofRecord } from '../../domain/etcd/backup.ts';
+import { ApplicationFailure, patched } from '@temporalio/workflow';
+import {
+  backupFolder,
+  type BackupOrigin,
+  type ProofRecord,
+  type SnapshotRecord,
+} from '../../domain/etcd/backup.ts';
 import { failedChecksText } from '../../domain/etcd/proof.ts';
+import type { BackupApiServerSettings } from '../../domain/etcd/recovery-set.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
+import { deliverBackupKey } from './backup-key.ts';
 
 export interface ZoneBackup {
   readonly bucket: string;
   readonly zone: string;
   readonly backup: string;
+  /** The backup's snapshot record, if the caller has it. Default: it is read from the zone store. */
+  readonly snapshot?: SnapshotRecord;
 }
+
+/** Patch id. Older runs store no recovery set, and their proofs read no Secret. */
+export const RECOVERY_SET_PATCH = 'backup-recovery-set';
 
 /** Reads the zone's identity from its manifest. Throws `Conflict` unless the zone is active. */
 export async function requireActiveZone(
@@ -29,7 +41,8 @@ export async function requireActiveZone(
 }
 
 /**
- * Proves a backup: restores it into a scratch etcd on the zone's border and compares the contents.
+ * Proves a backup: restores it into a scratch etcd on the zone's border and compares the contents. If the backup has a
+ * canary Secret, the border also reads that through an API server, with the key from the recovery set.
  *
  * @param limitMs overall timeout
  * @returns the proof; "partly proven" means that nothing differs but some checks could not be made
@@ -37,11 +50,15 @@ export async function requireActiveZone(
  */
 export async function verifyBackupByRestoring(
   operation: Operation,
-  { bucket, zone, backup }: ZoneBackup,
+  target: ZoneBackup,
   limitMs: number,
 ): Promise<ProofRecord> {
+  const { bucket, zone, backup } = target;
   const folder = backupFolder(zone, backup);
-  const input = { bucket, folder, backup, operation: operation.id };
+  const apiServer = patched(RECOVERY_SET_PATCH)
+    ? await prepareCanaryCheck(operation, target, limitMs)
+    : undefined;
+  const input = { bucket, folder, backup, operation: operation.id, ...(apiServer && { apiServer }) };
   const proof = await operation.waitFor['etcd.prove'](input, {
     what: 'the backup to be restored into a scratch etcd and verified',
     giveUpMs: limitMs,
@@ -62,4 +79,29 @@ export async function verifyBackupByRestoring(
     'GateFailed',
     { checks: proof.checks },
   );
+}
+
+/** True for the failure of a proof that ran and found damage, as opposed to one that could not run. */
+export function isDamagedBackupFailure(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const [details] = (error instanceof ApplicationFailure && error.details) || [];
+  const hasChecks = typeof details === 'object' && details !== null && 'checks' in details;
+  return hasChecks || isDamagedBackupFailure(error.cause);
+}
+
+/** Has the backup's key delivered to the borders. Returns `undefined` if it has no canary Secret or no recovery set. */
+async function prepareCanaryCheck(
+  operation: Operation,
+  { bucket, zone, backup, snapshot: known }: ZoneBackup,
+  limitMs: number,
+): Promise<BackupApiServerSettings | undefined> {
+  const snapshot =
+    known ??
+    (await operation.read['backup.describe']({ bucket, zone, backup }, 'describing the backup')).snapshot;
+  if (snapshot?.canary === undefined) return undefined;
+  const folder = backupFolder(zone, backup);
+  const settings = await operation.askOnFailure('key', () =>
+    deliverBackupKey(operation, { zone, folder }, Math.min(limitMs / 4, 5 * MINUTE)),
+  );
+  return settings.serviceCidr === undefined ? undefined : settings;
 }

@@ -12,16 +12,19 @@ import { runOperation } from '../runtime/run-operation.ts';
 
 export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
   runOperation(operations.ProveBackup, raw, async (operation, { zone, bucket, backup, limitMs }) => {
-    const found = await operation.read['backup.describe']({ bucket, zone, backup }, 'describing the backup');
-    if (found.snapshot === undefined) {
+    const { state, snapshot } = await operation.read['backup.describe'](
+      { bucket, zone, backup },
+      'describing the backup',
+    );
+    if (snapshot === undefined) {
       throw ApplicationFailure.nonRetryable(
-        `Cannot prove backup "${backup}": it is ${found.state}, expected one with a snapshot`,
+        `Cannot prove backup "${backup}": it is ${state}, expected one with a snapshot`,
         'Conflict',
       );
     }
     return operation.asStep(
       'proof',
-      () => verifyBackupByRestoring(operation, { bucket, zone, backup }, limitMs),
+      () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
       `restoring ${backup} into a scratch etcd`,
     );
   });

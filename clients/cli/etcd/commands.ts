@@ -166,7 +166,17 @@ async function list(output: Output, name: string): Promise<void> {
     ...backupColumns(one),
     keptBy.get(one.backup) ?? 'no rule: deleted after the next proven backup',
   ]);
-  const head = ['backup', 'state', 'revision', 'keys', 'size', 'age', 'proof (UTC)', 'kept by'];
+  const head = [
+    'backup',
+    'state',
+    'recovery set',
+    'revision',
+    'keys',
+    'size',
+    'age',
+    'proof (UTC)',
+    'kept by',
+  ];
   const text = [
     rows.length > 0 ? formatTable(head, rows) : `${zone} has no backups`,
     '',
@@ -180,9 +190,10 @@ async function list(output: Output, name: string): Promise<void> {
   );
 }
 
-const backupColumns = ({ backup, state, startedAt, snapshot, proofs }: Backup): string[] => [
+const backupColumns = ({ backup, state, hasRecoverySet, startedAt, snapshot, proofs }: Backup): string[] => [
   backup,
   state,
+  hasRecoverySet === true ? 'yes' : 'no',
   snapshot?.lastRevision ?? '',
   snapshot?.keys ?? '',
   snapshot === undefined ? '' : formatMegabytes(snapshot.bytes),
