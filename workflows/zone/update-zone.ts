@@ -123,13 +123,12 @@ async function changeInPlace(
       operation.mutate['zone.watched'](watched, 'updating the zone watch (automatic machine replacement)'),
     );
   }
-  await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   const { backups } = outline;
   if (backups !== undefined)
     await operation.passCommitPoint('the backup settings are changed', () =>
       applyBackupsChange(operation, input, backups),
     );
-  await manifest.specify(input.spec, input.imageId);
+  await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =
