@@ -17,6 +17,7 @@ import { planZone, type ZonePlan } from './zone/operations/create.ts';
 import { type Route53RecordSet } from './zone/dns/environment-records.ts';
 import { planPromotion } from './zone/operations/promote.ts';
 import type { ZoneSpec } from './zone/spec/spec.ts';
+import { minorVersionOf } from './zone/spec/versions.ts';
 import { dataVolumeStep } from './zone/steps/slot-steps.ts';
 
 export interface UpgradeRequest {
@@ -27,6 +28,7 @@ export interface UpgradeRequest {
   readonly names: readonly string[];
   /** How long the new zone must serve before the old one is destroyed, in milliseconds. */
   readonly soakMs: number;
+  readonly carryObjects?: boolean | undefined;
 }
 
 /** The replacement of one zone by a new one. Plain JSON. */
@@ -41,6 +43,8 @@ export interface UpgradePlan {
   /** DNS names to point at the new zone. Empty if they do not point at the old zone, or are hosted in another account. */
   readonly names: readonly string[];
   readonly soakMs: number;
+  /** Set if the old zone's Kubernetes objects are restored into the new one. */
+  readonly carryObjects?: true;
   /** Identifies the plan for approval. */
   readonly hash: string;
 }
@@ -61,7 +65,7 @@ export interface UpgradeState {
  */
 export function planUpgrade(
   { manifest, ground: zoneState, sets }: UpgradeState,
-  { spec, facts, names, soakMs }: UpgradeRequest,
+  { spec, facts, names, soakMs, carryObjects }: UpgradeRequest,
   userDataOf: RenderUserData,
 ): UpgradePlan {
   assertZoneActive(manifest);
@@ -73,6 +77,7 @@ export function planUpgrade(
       `Cannot upgrade zone "${zone}" to itself: the new zone needs a different number`,
     );
   mustLoseNothing(manifest);
+  if (carryObjects) assertNotOlderKubernetes(manifest, spec);
   const services = recordedServiceSpecs(zoneState);
   mustRunServices(next, spec, facts, services);
   const plan = {
@@ -83,6 +88,7 @@ export function planUpgrade(
     services: Object.keys(services).toSorted(),
     names: namesToMove(manifest, names, sets),
     soakMs,
+    ...(carryObjects ? { carryObjects } : {}),
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ upgrade: plan })) };
 }
@@ -97,6 +103,16 @@ function mustLoseNothing({ zone, made }: ZoneManifest): void {
   const how =
     'create the new zone, move the data and hosts to it yourself, then promote it and destroy the old zone';
   throw new ZonewrightError('Conflict', `Cannot upgrade zone "${zone}": ${why}; ${how}`);
+}
+
+/** @throws {ZonewrightError} `Conflict`, because RestoreObjects would refuse the backup once the new zone is up */
+function assertNotOlderKubernetes({ zone, spec }: ZoneManifest, next: ZoneSpec): void {
+  const [from, to] = [spec.kubernetes.version, next.kubernetes.version];
+  if (minorVersionOf(to) >= minorVersionOf(from)) return;
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot carry the objects of zone "${zone}" from Kubernetes ${from} to ${to}: expected the same minor version or a newer one`,
+  );
 }
 
 /** @throws {InvalidInput} if the new zone cannot run a service, e.g. because it lacks a scheduling group or HTTPS */

@@ -3,6 +3,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
+import type { UserObjects } from '../../domain/objects/summary.ts';
 import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/upgrade.ts';
 import {
   assertVolumesRecreatable,
@@ -21,11 +22,13 @@ import { findActiveZone } from '../zones/find-zone.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
+import { queryUserObjects } from '../zones/user-objects.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { zoneDeletionBatches, formatDeletionTable } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { tryListClusterResources, describeZoneDestructionImpact } from './destruction-impact.ts';
+import { assertImageRestoresObjects, objectsText } from './upgrade-objects.ts';
 
 export interface UpgradeOptions {
   /** Zone file of the new zone. Default: the old zone's spec. */
@@ -35,6 +38,7 @@ export interface UpgradeOptions {
   /** How long to wait, in milliseconds, with the new zone serving before the old zone can be destroyed. */
   readonly soak?: number;
   readonly loseVolumes?: boolean;
+  readonly carryObjects?: boolean;
 }
 
 const SOAK_MS = 10 * 60_000;
@@ -48,7 +52,7 @@ const VOLUME_QUERY_ATTEMPTS = 3;
 export async function prepareUpgradeZone(
   sources: RequestDependencies,
   name: string,
-  { file, image, soak = SOAK_MS, loseVolumes = false }: UpgradeOptions,
+  { file, image, soak = SOAK_MS, loseVolumes = false, carryObjects }: UpgradeOptions,
 ): Promise<OperationRequest<'UpgradeZone'>> {
   const { context } = sources;
   const { bucket } = context.store;
@@ -65,7 +69,13 @@ export async function prepareUpgradeZone(
     sources,
     manifest.zone,
   );
-  const automation = await readZoneAutomation(sources, manifest.zone);
+  const { spec, facts } = creation.input;
+  if (carryObjects && creation.needs === undefined)
+    await assertImageRestoresObjects(context, facts.imageId, zoneSpecSchema.parse(spec));
+  const [automation, objects] = await Promise.all([
+    readZoneAutomation(sources, manifest.zone),
+    sources.temporal().then((client) => queryUserObjects(client, manifest.zone)),
+  ]);
   const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneLiveState> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await listRecordSets(aws, hostedZoneId);
@@ -77,10 +87,11 @@ export async function prepareUpgradeZone(
       led: dnsRecords,
       inCluster,
       automation,
+      objects,
     };
   });
   const { names = [] } = context.environment;
-  const settings = { bucket, names, soakMs: soak, loseVolumes };
+  const settings = { bucket, names, soakMs: soak, loseVolumes, ...(carryObjects && { carryObjects }) };
   const request = requestOf(old, creation, settings);
   if (creation.needs === undefined) return request;
   const { bake, then } = creation.needs;
@@ -91,7 +102,10 @@ export async function prepareUpgradeZone(
   };
 }
 
-type UpgradeSettings = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolumes'> & {
+type UpgradeSettings = Pick<
+  OperationRequest<'UpgradeZone'>['input'],
+  'bucket' | 'loseVolumes' | 'carryObjects'
+> & {
   readonly names: readonly string[];
   readonly soakMs: number;
 };
@@ -115,6 +129,7 @@ function requestOf(
     plan: [
       creation.plan.trimEnd(),
       changesText(plan, environment, old),
+      objectsText(plan, old.objects),
       carryOverLines(zone, carried, given.spec).join('\n'),
       `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${formatDeletionTable(deletions)}`,
       [
@@ -130,6 +145,7 @@ function requestOf(
       notMoved: notMoved(plan, old.led),
       inCluster: old.inCluster ?? null,
       carried: { ...carried, watch: carried.watch ?? null },
+      objects: old.objects ?? null,
       deletedSchedules: schedules,
     },
     ...(creation.picture && { picture: creation.picture }),
@@ -196,6 +212,8 @@ export interface OldZoneLiveState {
   /** The AWS resources that the old zone's cluster created. Undefined if the zone did not respond. */
   readonly inCluster: ClusterResources | undefined;
   readonly automation: ZoneAutomation;
+  /** The Kubernetes objects that users created. Undefined if the zone could not list them. */
+  readonly objects: UserObjects | undefined;
 }
 
 /** DNS names that point at the old zone and that the user must move manually. */

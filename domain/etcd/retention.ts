@@ -78,6 +78,11 @@ export function planRetention(
   const keep = ({ backup }: RetentionCandidate, because: string) => reasons.get(backup)?.add(because);
   const proven = counted.filter(({ state }) => state === 'proven');
   const [newest] = proven;
+  // While proofs cannot run, every scheduled run adds an unproven backup. After a day, the rules thin those out too.
+  const isStale = ({ state, startedAt }: RetentionCandidate) =>
+    newest !== undefined &&
+    state === 'unproven' &&
+    Date.parse(counted[0]?.startedAt ?? '') - Date.parse(startedAt) > DAY;
   for (const one of latestFirst) {
     const pin = pins[one.backup];
     if (pin !== undefined) keep(one, `pinned by ${pin.actor}`);
@@ -87,7 +92,7 @@ export function planRetention(
       newest === undefined ||
       (Date.parse(one.startedAt) >= Date.parse(newest.startedAt) && one.state !== 'proven');
     if (isFuture(one)) keep(one, 'dated in the future');
-    else if (isLater && one.state !== 'under way' && one.state !== 'abandoned')
+    else if (isLater && !isStale(one) && one.state !== 'under way' && one.state !== 'abandoned')
       keep(one, 'newer than any proven');
   }
   // An unknown retention rule comes from a newer release and might keep any backup, so keep them all.

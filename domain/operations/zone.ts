@@ -74,6 +74,8 @@ export const zoneOperations = {
        * Proceed even if the old zone has volumes that are not declared recreatable, or its volumes cannot be listed.
        */
       loseVolumes: z.boolean().default(false),
+      /** Restore the old zone's Kubernetes objects into the new zone before traffic moves. */
+      carryObjects: z.boolean().optional(),
     }),
   },
   WipeZone: {

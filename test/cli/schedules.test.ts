@@ -9,6 +9,9 @@ import { stringify } from 'yaml';
 import { createActivities, createTemporalActivities } from '../../activities/index.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
 import { readNotificationReceivers } from '../../clients/notify/settings.ts';
+import { prepareDestroyZone } from '../../clients/requests/destroy-zone.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
+import { prepareUpgradeZone } from '../../clients/requests/upgrade-zone.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
@@ -22,12 +25,13 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { inActivity, SETTINGS } from '../activities/run-handler.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneFacts } from '../domain/zone-fixtures.ts';
+import { startRefusingResolver, startResettingServer } from '../requests/refusing-servers.ts';
 import { eventually, realServer } from '../workflows/toy-runtime.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
 
-const bucket = 'schedules-store';
+const { bucket } = zoneFacts();
 const environment = 'prod.example.com';
 const lease = { none: 'a-test' };
 const NIGHTLY = ['--cron', '30 2 * * mon-fri', '--time-zone', 'Asia/Kolkata'];
@@ -80,8 +84,6 @@ async function zoneAndCli(t: TestContext, number: number, createdAt = new Date()
     aws: cloud.aws,
     store: { bucket },
     environment: { name: 'prod', domain: environment },
-    // No name server listens here.
-    dns: { resolvers: ['127.0.0.1:1'] },
   };
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
   const run = (...args: string[]) => runWithEnv({ ...env, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
@@ -187,16 +189,21 @@ test('what commands set up is carried over to the new zone and deleted with the 
   await good('zone', 'drift', 'zone03', '--every', '30d');
   await good('zone', 'watch', 'zone03', '--after', '7h', '--most', '2');
   await temporal.client.workflow.getHandle('watch-zone03').terminate('the zone has no machines to watch');
-  const { stdout } = await good('zone', 'upgrade', 'zone03', '--image', cloud.front.sourceImageId, '--plan');
-  assert.match(
-    stdout,
-    /^Schedules: carried over from zone03: backup-zone\d\d \(.*Kolkata\), drift-zone\d\d /m,
-  );
-  assert.match(stdout, /^Retention: .*monthly 12;/m);
-  assert.match(stdout, /^Watch: carried over from zone03: .* 7 h 0 min .* at most 2 a day/m);
+  // These plans probe DNS and Temporal's TLS. A context file cannot name the port of the test's resolver.
+  const context = {
+    ...loadContext(),
+    dns: await startRefusingResolver(),
+    temporal: { address: await startResettingServer(), namespace: 'default' },
+  };
+  const sources = { context, temporal: async () => temporal.client } as RequestDependencies;
+  const { plan } = await prepareUpgradeZone(sources, 'zone03', { image: cloud.front.sourceImageId });
+  assert.match(plan, /^Kubernetes objects left behind: all that users created .* too old to list them/m);
+  assert.match(plan, /^Schedules: carried over from zone03: backup-zone\d\d \(.*Kolkata\), drift-zone\d\d /m);
+  assert.match(plan, /^Retention: .*monthly 12;/m);
+  assert.match(plan, /^Watch: carried over from zone03: .* 7 h 0 min .* at most 2 a day/m);
   const deletes = /^deletes schedules: backup-zone03, drift-zone03; its backups are kept$/m;
-  assert.match(stdout, deletes);
-  assert.match((await good('zone', 'destroy', 'zone03', '--plan')).stdout, deletes);
+  assert.match(plan, deletes);
+  assert.match((await prepareDestroyZone(sources, 'zone03')).plan, deletes);
 
   const createdAt = '2026-02-01T00:00:00.000Z';
   await zoneAndCli(t, 4, createdAt);
@@ -245,7 +252,7 @@ test('a failed scheduled run shows in "schedule list" and is notified', async (t
     log: () => undefined,
   });
   await notifier.poll();
-  assert.equal((await run('schedule', 'trigger', 'backup-zone05')).code, 1);
+  assert.equal((await run('schedule', 'trigger', 'backup-zone05')).code, 2);
   const { stdout } = await eventually(
     () => good('schedule', 'list'),
     (listed) => listed.stdout.includes('backup-zone05'),

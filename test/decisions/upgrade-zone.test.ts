@@ -43,6 +43,46 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
       );
     },
   },
+  {
+    when: 'it carries the objects over, from a new backup and before traffic moves',
+    input: { carryObjects: true },
+    answers: {
+      'objects.source': ({ zone, sourceZone, backup }) =>
+        zone === 'zone04' && sourceZone === 'zone03' && backup.startsWith('backup-zone03-before-upgrade.')
+          ? DEFAULT_REPLY
+          : fails('InvalidInput'),
+    },
+    asks: { destroy: 'keep' },
+    then: 'done',
+    left: ['folder'],
+    successor: 'active',
+    check: ({ cloud }) => {
+      const order = ['etcd.prove', 'objects.restore', `environment-names.create ${NAMES}`];
+      assert.deepEqual(
+        cloud.calls.filter((call) => order.includes(call)),
+        order,
+      );
+    },
+  },
+  {
+    when: 'the objects cannot be restored, and moves no traffic',
+    input: { carryObjects: true, onFailure: 'roll-back' },
+    answers: { 'objects.restore': { failed: { count: 1, first: ['Secret shop/db: forbidden'] } } },
+    then: 'GateFailed',
+    message: /Secret shop\/db: forbidden/,
+    left: ['folder'],
+    successor: 'destroyed',
+  },
+  {
+    when: 'the objects would move to an older Kubernetes',
+    input: {
+      carryObjects: true,
+      spec: { ...input.spec, kubernetes: { ...input.spec.kubernetes, version: '1.33.0' } },
+    },
+    then: 'Conflict',
+    message: /from Kubernetes \S+ to 1\.33\.0/,
+    changes: [],
+  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the question about destroying the old zone times out',

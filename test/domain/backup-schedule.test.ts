@@ -115,16 +115,13 @@ test('the monthly rule keeps the latest backup of each month, and is stored only
   assert.deepEqual(withRules({ ...DEFAULT_RETENTION, monthly: 2 }, { monthly: 0 }), DEFAULT_RETENTION);
 });
 
-test('unproven backups are all kept until a newer one is proven, and never displace a proven one', () => {
-  const policy = { rules: { last: 2, hourly: 0, daily: 0, weekly: 0 }, pins: {} };
-  const unproven = ['2026-01-03', '2026-01-04', '2026-01-05'].map((day) => backupAt(day, 'unproven'));
+test('while proofs cannot run, unproven backups are kept for a day and then by the rules, beside the proven ones', () => {
+  const policy = { rules: { last: 2, hourly: 0, daily: 0, weekly: 0, monthly: 2 }, pins: {} };
+  const unproven = ['01-30T00', '01-31T00', '02-01T00', '02-02T01', '02-02T02', '02-02T03'].map((at) =>
+    backupAt(`2026-${at}:00Z`, 'unproven'),
+  );
   const backups = [backupAt('2026-01-01'), backupAt('2026-01-02'), ...unproven];
-  assert.deepEqual(planRetention(backups, policy).remove, []);
-  assert.deepEqual(planRetention([...backups, backupAt('2026-01-06')], policy).remove, [
-    '2026-01-01',
-    '2026-01-03',
-    '2026-01-04',
-  ]);
+  assert.deepEqual(planRetention(backups, policy).remove, ['2026-01-30T00:00Z', '2026-02-01T00:00Z']);
 });
 
 const warningsAt = (now: string, cadence: Cadence, ...backups: ReturnType<typeof backupAt>[]) =>

@@ -1,6 +1,7 @@
 /** Tests the plans that users approve before a zone is upgraded or destroyed. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { CreateTagsCommand, DeleteTagsCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
@@ -8,6 +9,7 @@ import { toRecordSet } from '../../activities/cloud/aws/record-sets.ts';
 import { prepareDestroyZone } from '../../clients/requests/destroy-zone.ts';
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { prepareUpgradeZone } from '../../clients/requests/upgrade-zone.ts';
+import { RELEASE_TAG } from '../../domain/image/plan.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
@@ -17,10 +19,14 @@ import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { startRefusingResolver, startResettingServer } from './refusing-servers.ts';
 
 const bucket = 'plans-store';
 const NOTHING: ClusterResources = { volumes: 0, loadBalancers: 0 };
 const SOME: ClusterResources = { volumes: 3, loadBalancers: 2, kept: 'pv-1 of default/db' };
+
+const OBJECTS = { count: 30, first: ['ConfigMap shop/prices', 'Secret shop/db'], kinds: {} };
+const [dns, address] = await Promise.all([startRefusingResolver(), startResettingServer()]);
 
 let cloud: Cloud;
 before(async () => {
@@ -52,17 +58,18 @@ async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHosted
 function sourcesWith(made?: ClusterResources): RequestDependencies {
   const context = {
     name: 'cloud',
-    temporal: { address: '127.0.0.1:1', namespace: 'dev' },
+    temporal: { address, namespace: 'dev' },
     aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
     store: { bucket },
     environment: { name: 'prod', domain: 'prod.example.com' },
-    // No name server listens here.
-    dns: { resolvers: ['127.0.0.1:1'] },
+    dns,
   };
   const client = {
     options: {},
     withAbortSignal: (_: AbortSignal, call: () => unknown) => call(),
-    workflow: { start: async () => ({ result: async () => made }) },
+    workflow: {
+      start: async (type: string) => ({ result: async () => (type === 'ListUserObjects' ? OBJECTS : made) }),
+    },
     schedule: {
       list: () => [],
       getHandle: (id: string) => ({ describe: () => Promise.reject(new ScheduleNotFoundError('none', id)) }),
@@ -88,6 +95,36 @@ test('an upgrade with --image copies the old zone under the first free number', 
   assert.match(plan, /^Services: copied from zone03 as they run when the copy starts: web$/m);
   assert.match(plan, /^Backups: zone\d\d has no backup schedule, like zone03;/m);
   assert.match(plan, /^DNS: no record is moved: .* are hosted elsewhere, .* may point at zone03$/m);
+});
+
+test('an upgrade names the Kubernetes objects that it leaves behind, or carries over', async () => {
+  await writeZone();
+  const leaving = await upgrade();
+  assert.match(
+    leaving.plan,
+    /^Kubernetes objects left behind: ConfigMap shop\/prices, Secret shop\/db and 28 more; --carry-objects/m,
+  );
+  assert.ok(!('carryObjects' in leaving.input));
+  const carrying = await prepareUpgradeZone(sourcesWith(NOTHING), 'zone03', {
+    image: cloud.front.sourceImageId,
+    carryObjects: true,
+  });
+  assert.match(
+    carrying.plan,
+    /^Kubernetes objects: restored into zone\d\d .* and 28 more\n[^]*contents of volumes/m,
+  );
+  assert.notEqual(carrying.hash, leaving.hash);
+});
+
+test('--carry-objects is refused with an image whose border cannot restore objects', async () => {
+  await writeZone();
+  const Resources = [cloud.front.sourceImageId];
+  const Tags = [{ Key: RELEASE_TAG, Value: '0.2.0' }];
+  await cloud.clients.ec2.send(new CreateTagsCommand({ Resources, Tags }));
+  const options = { image: cloud.front.sourceImageId, carryObjects: true };
+  await assert
+    .rejects(prepareUpgradeZone(sourcesWith(NOTHING), 'zone03', options), /zonewright 0\.2\.0 baked it/)
+    .finally(() => cloud.clients.ec2.send(new DeleteTagsCommand({ Resources, Tags })));
 });
 
 test('upgrading a zone with a custom network.cidr needs --file', async () => {

@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
+import type { Documents } from '../../clients/terminal/documents.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { startHttpLoadGenerator, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
@@ -17,6 +18,8 @@ import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const [OLD, NEW] = ['zone07', 'zone08'];
 const UPGRADE = `upgrade-${OLD}`;
+/** Never due during the test. */
+const CRON = '30 2 29 2 *';
 const SERVICE_URL = 'http://web.dev.zonewright.test/';
 
 suite('a zone upgrade', { timeout: 2_400_000 }, () => {
@@ -47,6 +50,10 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
       },
       2_000,
     );
+  const schedules = async () =>
+    (await json<Documents['schedules/1']>('schedule', 'list')).schedules
+      .filter(({ zone }) => zone in files)
+      .map(({ id, cron, timeZone }) => [id, cron, timeZone]);
   const assertNoLoss = () => {
     const { sent, failed, errors } = load.report();
     assert.ok(sent > 100, `${sent} requests`);
@@ -73,6 +80,11 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     await good('service', 'apply', services, '--zone', OLD, '--yes', '--soak', '1s');
     await good('zone', 'promote', OLD, '--yes');
     border = (await machinesOf(OLD)).get('border-0') ?? assert.fail('no border');
+    await good('etcd', 'backup', OLD, '--cron', CRON, '--time-zone', 'Europe/Berlin', '--keep-monthly', '12');
+    await good('zone', 'watch', OLD, '--after', '1h', '--most', '2');
+    await kubectl(border, 'delete', 'configmap,secret', 'carried', '--ignore-not-found');
+    await kubectl(border, 'create', 'configmap', 'carried', '--from-literal=value=a setting');
+    await kubectl(border, 'create', 'secret', 'generic', 'carried', '--from-literal=value=a password');
     load = startHttpLoadGenerator({ url: SERVICE_URL, rate: 10, keepAlive: false, lookup: lookup() });
   });
   after(async () => {
@@ -99,6 +111,17 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     await kubectl(border, 'annotate', 'pv', 'ledger', 'zonewright.dev/recreatable=true');
   });
 
+  test('has a plan that names the objects left behind, and the schedule and watch that are carried over', async () => {
+    const { stdout } = await upgrade('--plan');
+    assert.match(
+      stdout,
+      /^Kubernetes objects left behind: .*ConfigMap default\/carried.*Secret default\/carried/m,
+    );
+    assert.match(stdout, /^Schedules: carried over from zone07: backup-zone08 /m);
+    assert.match(stdout, /^Watch: carried over from zone07/m);
+    assert.match(stdout, /^deletes schedules: backup-zone07;/m);
+  });
+
   test('is undone completely if it is aborted after the new zone serves', async () => {
     assert.equal((await upgrade('--yes', '--soak', '1h', '--detach')).code, 0);
     await waitForHeadline(/zone08 to be healthy until/);
@@ -106,11 +129,12 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     await good('op', 'abort', UPGRADE, '--yes');
     assert.match((await run('op', 'show', UPGRADE, '--follow', '--json')).stdout, /everything was undone/);
     assert.deepEqual(await states(), { [OLD]: true });
+    assert.deepEqual(await schedules(), [[`backup-${OLD}`, CRON, 'Europe/Berlin']]);
     assertNoLoss();
   });
 
   test('survives killed Temporal workers, and destroys the old zone after approval', async () => {
-    assert.equal((await upgrade('--yes', '--detach')).code, 0);
+    assert.equal((await upgrade('--yes', '--carry-objects', '--detach')).code, 0);
     await waitForHeadline(/create-zone08 to create zone08/);
     await terminateProcesses(
       sandbox().processes.filter(({ name }) => name === 'workers'),
@@ -122,8 +146,23 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     assert.match((await run('op', 'show', UPGRADE, '--follow', '--json')).stdout, /"state": "done"/);
     assert.deepEqual(await states(), { [NEW]: true });
     assertNoLoss();
+  });
+
+  test("has given the new zone the old one's schedule, retention, watch, ConfigMap and Secret", async () => {
+    assert.deepEqual(await schedules(), [[`backup-${NEW}`, CRON, 'Europe/Berlin']]);
+    assert.equal((await json<Documents['backups/1']>('etcd', 'backups', NEW)).retention.rules.monthly, 12);
+    const { watched } = await json<Documents['zone/1']>('zone', 'show', NEW);
+    assert.deepEqual([watched?.afterMs, watched?.most], [3_600_000, 2]);
+    const newBorder = (await machinesOf(NEW)).get('border-0') ?? assert.fail('no border');
+    const read = (kind: string) => kubectl(newBorder, 'get', kind, 'carried', '-o', 'jsonpath={.data.value}');
+    assert.equal(await read('configmap'), 'a setting');
+    assert.equal(Buffer.from(await read('secret'), 'base64').toString(), 'a password');
+  });
+
+  test('leaves no schedule once the new zone is destroyed too', async () => {
     await load.stop();
     await good('zone', 'promote', NEW, '--withdraw', '--yes');
     await good('zone', 'destroy', NEW, '--yes');
+    assert.deepEqual(await schedules(), []);
   });
 });

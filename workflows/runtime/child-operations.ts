@@ -24,11 +24,13 @@ export const registerChildUndo = (
 /**
  * Runs a child operation as a step of its parent. The child asks the user about its own failures; if the child fails
  * for good, the parent asks too.
+ *
+ * @returns the child's result
  */
-export async function runChildOperation(operation: Operation, child: ChildOperation): Promise<void> {
+export async function runChildOperation(operation: Operation, child: ChildOperation): Promise<unknown> {
   const { what } = child;
   await operation.waitIfPaused();
-  await operation.askOnFailure(what, () => operation.asStep(what, () => start(operation, child), child.id));
+  return operation.askOnFailure(what, () => operation.asStep(what, () => start(operation, child), child.id));
 }
 
 /**
@@ -72,12 +74,12 @@ async function refuseIfHoldsData(zone: string): Promise<void> {
 async function start(
   { status, input }: Operation,
   { type, id, what, input: own }: ChildOperation,
-): Promise<void> {
+): Promise<unknown> {
   const { actor, actorName, reason, environment, questionDeadlineMs, onFailure } = input;
   const { workflowId } = workflowInfo();
   const inherited = { actor, actorName, environment, questionDeadlineMs, onFailure };
   try {
-    await status.whileWaiting({ what: `${id} to ${what}` }, () =>
+    return await status.whileWaiting({ what: `${id} to ${what}` }, () =>
       executeChild(type, {
         workflowId: id,
         args: [{ ...inherited, reason: `for ${workflowId}${reason === '' ? '' : `: ${reason}`}`, ...own }],

@@ -2,7 +2,8 @@
  * UpgradeZone: replaces a zone with a new one, through child operations.
  *
  * 1. Create the new zone (CreateZone). Undo: destroy it (DestroyZone).
- * 2. Start the old zone's services in it (ApplyServices), and check its health.
+ * 2. Start the old zone's services in it (ApplyServices). If requested, back up the old zone (EtcdBackupRestore) and
+ *    restore its objects into the new one (RestoreObjects). Check the new zone's health.
  * 3. Copy the old zone's schedules, retention rules and zone watch. Destroying the new zone ends them.
  * 4. Point the environment's DNS records at it (PromoteZone). Undo: point them back.
  * 5. Check that it stays healthy for the soak time.
@@ -19,6 +20,7 @@ import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-r
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import type { EtcdBackupResult } from '../etcd/etcd-backup-restore.ts';
 import { obtainPlanApproval, hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -90,6 +92,7 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   // Registered only after the creation: if that failed because the name was taken, the zone is not ours to destroy.
   registerChildUndo(operation, create, destroy(input, to));
   const applied = await copyServices(operation, plan, bucket);
+  if (plan.carryObjects) await copyObjects(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
   if (patched(RECHECKS)) await copyServices(operation, plan, bucket, applied);
   if (patched(CARRIES_OVER))
@@ -143,6 +146,22 @@ async function copyServices(
     });
     applied = services;
   }
+}
+
+/** A rollback keeps the backup, which is an ordinary backup of the old zone. */
+async function copyObjects(operation: Operation, { zone, to }: UpgradePlan, bucket: string): Promise<void> {
+  const { backup } = (await runChildOperation(operation, {
+    type: 'EtcdBackupRestore',
+    id: `backup-${zone}-before-upgrade`,
+    what: `back up ${zone}`,
+    input: { zone, bucket },
+  })) as EtcdBackupResult;
+  await runChildOperation(operation, {
+    type: 'RestoreObjects',
+    id: `restore-objects-${to}`,
+    what: `restore the objects of ${zone} into ${to}`,
+    input: { zone: to, bucket, sourceZone: zone, backup },
+  });
 }
 
 /** Patch id. Older runs ask about destroying the old zone without checking which DNS names still point at it. */

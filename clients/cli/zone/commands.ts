@@ -162,6 +162,7 @@ function addUpgradeCommand(zone: CliCommand): void {
         '--lose-volumes',
         'proceed even if the old zone has persistent volumes that are not declared recreatable',
       )
+      .option('--carry-objects', "copy the old zone's Kubernetes objects to the new zone, through a backup")
       .option('--svg', 'print the new zone as an SVG diagram and change nothing')
       .description(
         'replace a zone with a new one (blue/green); aborting rolls back, unless destruction of the old zone has begun',
