@@ -4,7 +4,7 @@
  * 1. Back up etcd, if the plan says so.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
- * 4. Encrypt the stored Secrets, if the zone file turns that on: see `encrypt-secrets.ts`.
+ * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
@@ -28,7 +28,7 @@ import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
-import { finishEncryptingSecrets, startEncryptingSecrets } from './encrypt-secrets.ts';
+import { finishEncryptingSecrets, startEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
 import { applyBackupsChange } from './backup-settings.ts';
 
 export interface UpdateZoneResult {
