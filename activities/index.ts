@@ -58,6 +58,8 @@ import { createActivitiesForResourceKinds } from './runtime/handler-activities.t
 import { accountQueries } from './iam/account-queries.ts';
 import { adoptionQueries } from './zone/adoption-queries.ts';
 import { backupQueries } from './etcd/backup-queries.ts';
+import { restoreQueries } from './etcd/restore-queries.ts';
+import { keyQueries } from './pki/key-queries.ts';
 import { dnsQueries, environmentDnsQueries } from './dns/dns-queries.ts';
 import { driftQueries } from './zone/drift-queries.ts';
 import { imageQueries } from './image/image-queries.ts';
@@ -160,6 +162,7 @@ export const createPkiActivities = (clients: WorkerAwsClients, settings: Handler
   return {
     ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
     ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
+    ...asReadOnlyActivities(keyQueries(clients, settings)),
   };
 };
 
@@ -167,6 +170,7 @@ export const createPkiActivities = (clients: WorkerAwsClients, settings: Handler
 export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof objectRestoreQueries> &
+  ReturnType<typeof keyQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
 export type MutationActivities = ReturnType<typeof createMutations> &
@@ -220,6 +224,7 @@ export const createAwsQueries = (
   ...manifestQueries(clients),
   ...objectSourceQueries(clients),
   ...renderedResourceQueries(clients),
+  ...restoreQueries(clients),
   ...planQueries(planStore(clients.s3, settings.bucket)),
   ...servicesRecordQueries(clients),
   ...environmentDnsQueries(clients, settings),

@@ -24,7 +24,9 @@ import { type Route53RecordSet } from './zone/dns/environment-records.ts';
 import { requireEnvironmentHostedZoneId, planPromotion } from './zone/operations/promote.ts';
 import { planMachineRemoval } from './zone/operations/remove.ts';
 import { planMachineReplacement } from './zone/operations/replace.ts';
-import { planRestore } from './zone/operations/restore.ts';
+import { onlyDirector, planRestore } from './zone/operations/restore.ts';
+import { assertDirectorLost } from './zone/operations/restore-checks.ts';
+import type { ControlPlaneState } from './zone/state/control-plane.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
@@ -49,6 +51,8 @@ export interface PlanSources {
   readonly manifest: (zone: string) => Promise<ZoneManifest>;
   /** A backup, with the revisions that the zone's etcd is known to have reached. */
   readonly backup: (zone: string, backup: string) => Promise<Backup & { readonly seen: readonly string[] }>;
+  /** The states of the zone's directors and borders in EC2. */
+  readonly controlPlane: (manifest: ZoneManifest) => Promise<ControlPlaneState>;
   /** The zone's current state, as needed to plan services. */
   readonly ground: (zone: string) => Promise<ZoneState>;
   readonly services: (digest: string) => Promise<ServicesSpec>;
@@ -158,11 +162,15 @@ export const planners = {
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),
 
   EtcdRestore: async (
-    { zone, backup }: InputOf<'EtcdRestore'>,
+    { zone, backup, recover, onlyIfLost }: InputOf<'EtcdRestore'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     const { seen, ...found } = await sources.backup(zone, backup);
-    return { ...planRestore(await sources.manifest(zone), found, userData.node), seen };
+    const manifest = await sources.manifest(zone);
+    const isSwap = recover !== true && onlyIfLost === undefined && onlyDirector(manifest) !== undefined;
+    const observed = isSwap ? undefined : await sources.controlPlane(manifest);
+    if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
+    return { ...planRestore(manifest, found, userData.node, observed), seen };
   },
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {

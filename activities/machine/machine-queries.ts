@@ -11,6 +11,7 @@ import { isEqualJson } from '../../domain/hash.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
+import { lostOnlyDirector } from '../../domain/zone/state/control-plane.ts';
 import { truncateDownMachineList } from '../../domain/zone/state/health.ts';
 import { machineNames, manifestKey, resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
 import {
@@ -22,6 +23,7 @@ import {
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { describeControlPlane } from '../cloud/aws/control-plane.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import { readZoneWatchSettings } from '../cloud/store/schedules.ts';
@@ -76,7 +78,12 @@ export const machineQueries = (
     );
     const observed = machines.map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
     const running = observed.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
+    const mayRestore = manifest.spec.selfReplace?.restore === true && running.length < observed.length;
+    const lostDirector = mayRestore
+      ? lostOnlyDirector(await describeControlPlane(ec2, manifest, abortSignal))
+      : undefined;
     return {
+      ...(lostDirector === undefined ? {} : { lostDirector }),
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
       machines: machines.length,
@@ -110,19 +117,19 @@ export const machineQueries = (
 
     /**
      * Polls EC2 until the set of stopped or impaired machines differs from `known`, a machine is added or removed,
-     * the zone is no longer active, or `limitMs` has passed.
+     * the only director is lost, the zone is no longer active, or `limitMs` has passed.
      */
     'machines.watch': asActivity(
       'watch the machines',
       async (input: MachineStatusPollInput): Promise<MachineStates> => {
         const signal = Context.current().cancellationSignal;
         const known = input.known.toSorted().join();
-        let names: string | undefined;
+        let first: string | undefined;
         for (const end = Date.now() + input.limitMs; ;) {
           const observed = await checkMachines(input, signal);
-          names ??= JSON.stringify(observed.names);
-          const hasChanged =
-            unhealthyInstanceKeys(observed).join() !== known || JSON.stringify(observed.names) !== names;
+          const current = JSON.stringify([observed.names, observed.lostDirector]);
+          first ??= current;
+          const hasChanged = unhealthyInstanceKeys(observed).join() !== known || current !== first;
           const left = end - Date.now();
           if (!observed.active) return observed;
           if (hasChanged || left <= 0) return { ...observed, active: await isApproved(input, signal) };

@@ -24,7 +24,8 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { describeBackup } from '../cloud/store/backups.ts';
+import { describeControlPlane } from '../cloud/aws/control-plane.ts';
+import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
@@ -141,7 +142,7 @@ async function requireSameInputs(
 
 /** Creates the planners' dependencies: readers for the zone store and Route 53, and the user data generators. */
 export const createPlannerDependencies = (
-  { s3, route53 }: Pick<WorkerAwsClients, 's3' | 'route53'>,
+  { s3, route53, ec2 }: Pick<WorkerAwsClients, 's3' | 'route53' | 'ec2'>,
   bucket: string,
 ): PlannerDependencies => {
   const signalOf = () => Context.current().cancellationSignal;
@@ -153,7 +154,8 @@ export const createPlannerDependencies = (
       ground: (zone) => readActiveZoneState(s3, { bucket, zone }, signalOf()),
       services: (services) => readServicesSpecOrThrow(s3, { bucket, services }, signalOf()),
       recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
-      backup: (zone, backup) => describeBackup(s3, { bucket, zone, backup }, signalOf()),
+      backup: (zone, backup) => describeBackupToRestore(s3, { bucket, zone, backup }, signalOf()),
+      controlPlane: (manifest) => describeControlPlane(ec2, manifest, signalOf()),
     },
   };
 };

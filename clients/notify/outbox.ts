@@ -3,6 +3,7 @@
  * neither repeats nor loses notifications.
  */
 import { z } from 'zod';
+import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { Notification } from './notification.ts';
 import { DELIVERY_TIMEOUT_MS } from './send.ts';
@@ -99,7 +100,10 @@ function subscribesTo(
   { events, zones, types }: NotificationReceiver,
   { event, zone = '', operation }: Notification,
 ): boolean {
-  if (event === 'test' || !events.includes(event)) return false;
+  // An automatic restore loses writes, so receivers of failures learn about it even if it succeeds.
+  const isLoss =
+    event === 'done' && operation?.type === 'EtcdRestore' && isStartedByZoneWatch(operation.actor ?? '');
+  if (event === 'test' || !(events.includes(event) || (isLoss && events.includes('failed')))) return false;
   if (event === 'done' && operation?.actor?.startsWith('schedule:') === true) return false;
   return (zones?.includes(zone) ?? true) && (types?.includes(operation?.type ?? '') ?? true);
 }

@@ -2,6 +2,8 @@ import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { RecoveryPlan } from '../../domain/zone/operations/restore-recovery.ts';
+import type { ObservedMachine } from '../../domain/zone/state/control-plane.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -9,6 +11,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { formatDuration } from '../terminal/output.ts';
+import { describeControlPlane } from '../zones/control-plane.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
@@ -35,8 +38,8 @@ export async function prepareEtcdRestore(
     throw new ClientError(EXIT.refused, message, { expectation });
   }
   await assertZoneImageUsable(context, manifest);
-  const plan = planRestore(manifest, backup, nodeUserData);
-  const { steps, ...shown } = plan;
+  const plan = planRestore(manifest, backup, nodeUserData, await describeControlPlane(context, manifest));
+  const { steps, recovery, ...shown } = plan;
   return operationRequest({
     type: 'EtcdRestore',
     id: `restore-${zone}`,
@@ -45,10 +48,17 @@ export async function prepareEtcdRestore(
     document: {
       ...shown,
       ...deprecatedRestoreFields(plan.uses),
+      ...(recovery && { recovery: recoverySummary(recovery) }),
       steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })),
     },
     hash: plan.hash,
-    input: { zone, environment, backup: plan.backup, bucket: context.store.bucket },
+    input: {
+      zone,
+      environment,
+      backup: plan.backup,
+      bucket: context.store.bucket,
+      ...(recovery && { recover: true }),
+    },
     done: restoredText,
   });
 }
@@ -73,10 +83,11 @@ async function servicesLines(
 }
 
 function planText(
-  { domain, backup, snapshot, old, machine, hash }: RestorePlan,
+  plan: RestorePlan,
   { startedAt, state, proofs: [proof] }: Backup,
   services: readonly string[],
 ): string {
+  const { domain, backup, snapshot, recovery, hash } = plan;
   const age = formatDuration(Date.now() - Date.parse(startedAt));
   return [
     `restore etcd of ${domain}, plan ${hash.slice(0, 12)}`,
@@ -85,16 +96,69 @@ function planText(
       ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
       : []),
     ...services,
-    `first     take and prove a safety backup of the current state`,
-    `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
-    `replaces  ${old.machine} (${old.instanceId}): stopped, restarted on rollback, removed at the end`,
-    `stops     the zone's Kubernetes API, from when ${old.machine} stops until ${machine.name} responds; pods that are not in the backup are terminated`,
-    `cannot be undone once the zone is healthy again: ${old.machine} is deleted, and later writes exist only in the safety backup`,
+    ...(recovery === undefined ? swapLines(plan) : recoveryLines(plan, recovery)),
   ].join('\n');
 }
 
-const restoredText = ({ zone, backup, director, safety, revision }: OperationResult<'EtcdRestore'>): string =>
+const swapLines = ({ old, machine }: RestorePlan): string[] => [
+  `first     take and prove a safety backup of the current state`,
+  `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
+  `replaces  ${old.machine} (${old.instanceId}): stopped, restarted on rollback, removed at the end`,
+  `stops     the zone's Kubernetes API, from when ${old.machine} stops until ${machine.name} responds; pods that are not in the backup are terminated`,
+  `cannot be undone once the zone is healthy again: ${old.machine} is deleted, and later writes exist only in the safety backup`,
+];
+
+const recoverySummary = ({ borders, joins, ...rest }: RecoveryPlan) => ({
+  ...rest,
+  borders: borders.map(({ remove }) => remove.machine),
+  joins: joins.map(({ machine }) => machine.name),
+});
+
+const SAFETY_TEXTS: Readonly<Record<RecoveryPlan['quorum'], string>> = {
+  running: 'first     take and prove a safety backup of the current state',
+  stopped:
+    'warning   too few directors are running for a safety backup, so the restore asks before it continues; starting the stopped ones in EC2 loses no data',
+  terminated: 'warning   there is no safety backup, because too few directors are left for a quorum',
+};
+
+function recoveryLines({ zone, machine }: RestorePlan, recovery: RecoveryPlan): string[] {
+  const { directors, displaced, quorum, borders, joins } = recoverySummary(recovery);
+  const volumes = directors.filter(({ state, hasVolume }) => state === 'terminated' && hasVolume);
+  const lines = [
+    borders.length > 0 &&
+      `borders   ${borders.join(', ')}: not working, replaced first at the same addresses; an abort does not undo this`,
+    SAFETY_TEXTS[quorum],
+    volumes.length > 0 &&
+      `warning   the etcd volumes of ${volumes.map((one) => one.machine).join(', ')} still exist; "zonewright node replace ${zone} <director>" starts a director from its volume`,
+    `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
+    ...directors.map((one) => `replaces  ${oldDirectorText(one, one.machine === displaced?.machine)}`),
+    joins.length > 0 && `joins     ${joins.join(', ')}, once the old directors are deleted`,
+    `stops     the zone's Kubernetes API until ${machine.name} responds; pods that are not in the backup are terminated`,
+    'cannot be undone once the zone is healthy again: the old directors and their etcd data are deleted',
+  ];
+  return lines.filter((line) => line !== false);
+}
+
+function oldDirectorText({ machine, instanceId, state }: ObservedMachine, isDisplaced: boolean): string {
+  const name = `${machine} (${instanceId ?? 'no instance'}, ${state})`;
+  if (state === 'terminated') return `${name}: its remaining resources are removed`;
+  if (isDisplaced)
+    return `${name}: terminated first, because no slot is free; after a rollback it needs a replacement, which starts by itself if there is a safety backup`;
+  return `${name}: ${state === 'running' ? 'stopped, restarted on rollback, ' : ''}removed at the end`;
+}
+
+const restoredText = ({
+  zone,
+  backup,
+  director,
+  safety,
+  revision,
+  joined,
+  borders,
+}: OperationResult<'EtcdRestore'>): string =>
   [
     `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} runs on instance ${director.instanceId}`,
+    ...(joined === undefined ? [] : [`directors joined: ${joined.join(', ')}`]),
+    ...(borders === undefined ? [] : [`borders replaced: ${borders.join(', ')}`]),
     ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),
   ].join('\n');

@@ -53,12 +53,22 @@ export const etcdOperations = {
       }),
   },
   EtcdRestore: {
-    summary: "Restore a zone's etcd from a proven backup onto a new director",
+    summary: "Restore a zone's etcd from a proven backup onto new directors",
     conflicts: 'zone',
     again: 'refused',
-    startedBy: ['person'],
+    startedBy: ['person', 'watch'],
     approval: true,
     onFailure: 'keep',
-    input: zoneOperationInput.extend({ backup: z.string().min(1) }),
+    input: zoneOperationInput.extend({
+      /** The backup's name, or `latest` for the newest proven one. */
+      backup: z.string().min(1),
+      /**
+       * Also replace dead borders, and end with as many directors as the zone file asks for. A zone that does not have
+       * exactly one director is always restored this way.
+       */
+      recover: z.boolean().optional(),
+      /** Restore only if this instance is still the zone's only director, and it and its disk are gone. */
+      onlyIfLost: z.string().min(1).optional(),
+    }),
   },
 } as const satisfies Record<string, OperationDefinition>;

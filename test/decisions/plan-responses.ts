@@ -6,6 +6,7 @@ import {
   serializePlanSplittingUserData,
 } from '../../domain/store/plan.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { observeControlPlane } from '../../domain/zone/state/control-plane.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -22,6 +23,11 @@ const dependenciesOf = (world: World): PlannerDependencies => ({
     ground: async () => ({ ...zoneStateOf(manifestOf(world), undefined), recorded: world.services }),
     services: async (digest) => uploadedServices(world, digest),
     recordSets: async () => world.recordSets,
+    controlPlane: (manifest) =>
+      observeControlPlane(manifest, {
+        instances: async (ids) => new Map(ids.map((id) => [id, world.stateOf(id)])),
+        volumes: async () => new Map(world.things.map(({ ref }) => [ref.id, 'available'])),
+      }),
     backup: async (zone, backup) =>
       backupResponses['backup.describe']({ bucket: 'store', zone, backup }, world),
   },

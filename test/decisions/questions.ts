@@ -17,6 +17,7 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   'refused-objects': { choices: ['retry', 'continue', 'stop'], default: 'stop' },
   released: { choices: ['wait', 'leave'], default: 'leave' },
   destroy: { choices: ['approve', 'keep', 'roll-back'], default: 'keep' },
+  'no-way-back': { choices: ['restore', 'abort'], default: 'abort' },
   'no-safety-backup': { choices: ['restore', 'abort'], default: 'abort' },
 };
 

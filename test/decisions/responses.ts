@@ -97,6 +97,8 @@ export const defaultResponses: Responses = {
     routers: { 'border-0': { revision: 7, drained: 7, at: new Date().toISOString() } },
   }),
 
+  'restore.check': nothing,
+  'keys.ready': nothing,
   'etcd.answers': () => ({ revision: '1000' }),
   'etcd.health': ({ members = 1 }) => ({
     members: Array.from({ length: members }, (_, at) => ({ id: `${at}`, name: `${at}`, isLearner: false })),

@@ -95,6 +95,8 @@ export const GATE_FILES = {
     'test/zone/options.test.ts': 4,
     'test/zone/encryption.test.ts': 8,
     'test/zone/five-directors.test.ts': 3,
+    'test/zone/lost-directors.test.ts': 10,
+    'test/zone/self-restore.test.ts': 3,
     'test/zone/changes.test.ts': 4,
     'test/zone/production.test.ts': 12,
     'test/zone/resiliency.test.ts': 6,

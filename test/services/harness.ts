@@ -165,6 +165,7 @@ export class ServiceHarness<Z extends TestZone> {
       manifest: unused,
       backup: unused,
       recordSets: unused,
+      controlPlane: unused,
       ground: async () => this.zoneState,
       services: async (digest: string) => sent[digest] ?? {},
     };

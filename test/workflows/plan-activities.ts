@@ -16,6 +16,7 @@ const SOURCES = {
   ground: missing,
   services: missing,
   recordSets: missing,
+  controlPlane: missing,
 };
 const USER_DATA = { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData };
 

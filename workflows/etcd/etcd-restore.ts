@@ -1,92 +1,161 @@
 /**
- * EtcdRestore: restores a zone's etcd from a proven backup onto a new director.
+ * EtcdRestore: restores a zone's etcd from a proven backup onto new directors, whatever is left of the old ones.
  *
- * 1. Take and prove a safety backup of the current etcd. If etcd is down, ask whether to continue without one.
- * 2. Stop the old director. Undo: start it again.
- * 3. Copy the snapshot for the new director, and launch that director. Undo: delete both.
- * 4. Check the zone's health, re-register its nodes and refill service discovery.
- * 5. Delete the snapshot copy.
- * 6. Commit point: terminate the old director and delete its resources.
+ * 1. Check the snapshot, the image and the zone's keys.
+ * 2. Replace the borders that are not running. No undo.
+ * 3. Take and prove a safety backup of the current etcd. If etcd is down, ask whether to continue without one.
+ * 4. If no director slot is free, terminate one old director. Undo: start a NodeReplace for it.
+ * 5. Launch a new director, stop the old ones, and copy the snapshot for the new one. Undo: delete both, and start the old
+ *    directors again.
+ * 6. Check the zone's health, re-register its nodes and refill service discovery. Delete the snapshot copy.
+ * 7. Commit point: terminate the old directors and delete their resources.
+ * 8. Join more directors, as NodeJoin does, until the zone has as many as its zone file asks for.
  */
-import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
-import { MINUTE } from '../../domain/durations.ts';
-import type { BackupOrigin } from '../../domain/etcd/backup.ts';
-import { operations } from '../../domain/operations.ts';
+import { ApplicationFailure } from '@temporalio/workflow';
+import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
-import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
-import { machineStepIdPrefix } from '../../domain/zone/layout/machine-names.ts';
+import type { PlannerResult } from '../../domain/planners.ts';
+import type { Kind } from '../../domain/resources/index.ts';
+import { etcdRevisionBumpForRestore } from '../../domain/zone/operations/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import {
-  stopInstanceStepId,
-  etcdRevisionBumpForRestore,
-  type RestorePlan,
-} from '../../domain/zone/operations/restore.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../manifest/joins.ts';
+import { createManifestEditor } from '../manifest/manifest.ts';
+import { registerDeferredBorders } from '../node/border.ts';
+import { joinMachine } from '../node/node-join.ts';
+import { describeMachine } from '../node/remove-machine.ts';
+import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
-import { incompleteRollbackFailure } from '../runtime/ending.ts';
+import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
-import { runUndos } from '../runtime/undo.ts';
-import { createManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFilesFromStore, undoEntryForManifestResource } from '../manifest/resources.ts';
-import { takeBackup, exemptBackupFromRollback } from './etcd-backup-restore.ts';
-import { verifyBackupByRestoring } from './proof.ts';
+import { exemptBackupFromRollback } from './etcd-backup-restore.ts';
+import { deleteOldDirectors, freeSlotOfNewDirector, withoutNeedlessStops } from './restore-directors.ts';
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
+import { assertRestorePossible, takeSafetyBackup } from './restore-safety.ts';
 
 export interface EtcdRestoreResult {
   readonly zone: string;
   readonly backup: string;
+  /** The director that the backup was restored on. */
   readonly director: { readonly machine: string; readonly instanceId: string };
+  /** The instance of the first old director. Empty if the manifest listed none. */
   readonly replaced: string;
   /** The safety backup taken before the restore. Absent if etcd was down. */
   readonly safety?: string;
   /** The restored etcd's revision at the time of the health check. */
   readonly revision: string;
+  /** The directors that joined the restored one. Absent if there are none. */
+  readonly joined?: readonly string[];
+  /** The borders that have a new machine. Absent if there are none. */
+  readonly borders?: readonly string[];
 }
 
-const TEMPORARY_KINDS: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
+type Input = InputOf<'EtcdRestore'>;
+type Plan = PlannerResult<'EtcdRestore'>;
+
+/** Progress through the plan, carried across continue-as-new. */
+interface Checkpoint {
+  /** Number of borders replaced so far. */
+  readonly borders: number;
+  /** Set once the old directors are deleted. */
+  readonly restored?: EtcdRestoreResult;
+}
 
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
   runOperation(operations.EtcdRestore, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'EtcdRestore', input);
+    const checkpoint = operation.carriedState as Checkpoint | undefined;
+    if (checkpoint === undefined) await assertRestorePossible(operation, plan, input.bucket);
     await obtainPlanApproval(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
-    const { zone, domain, zoneCreatedAt } = plan;
-    const safety = await takeSafetyBackup(operation, { zone, domain, zoneCreatedAt }, input);
-    const left = safety === undefined ? undefined : await writeMarker(operation, input.zone);
-    const bumpRevision = etcdRevisionBumpForRestore(
-      plan.snapshot,
-      [...plan.seen, left?.revision ?? '0'],
-      Date.now(),
-    );
-    const manifest = createManifestEditor(operation, input, plan.steps);
-    await manifest.hold();
-    const refs = await applyPlan(operation, await stepsToRun(operation, plan, bumpRevision), {
-      refs: new Map(Object.entries(plan.uses)),
-      ledger: withoutTemporaryKinds(manifest),
-    });
-    const discovery = await prepareDiscoveryRestore(operation, input);
-    const { machine } = plan;
-    const instanceId = requireOutput(refs, instanceStep(machine.name));
-    const restored = { instanceId, mark: left?.mark, seed: discovery.seed };
-    const { revision } = await verifyRestoredZone(operation, input, plan, restored);
-    await discovery.resumeRouting();
-    exemptBackupFromRollback(operation);
-    await deleteSnapshotCopy(operation);
-    await deleteOldDirector(operation, input, plan, manifest);
-    return {
-      zone: input.zone,
-      backup: plan.backup,
-      director: { machine: machine.name, instanceId },
-      replaced: plan.old.instanceId,
-      ...(safety === undefined ? {} : { safety }),
-      revision,
-    };
+    await replaceDeadBorders(operation, input, plan, checkpoint?.borders ?? 0);
+    const restored = checkpoint?.restored ?? (await restoreOnNewDirector(operation, input, plan));
+    return joinOtherDirectors(operation, input, plan, restored);
   });
+
+/** Service discovery runs on the directors, so the new borders are registered in it later. */
+async function replaceDeadBorders(
+  operation: Operation,
+  input: Input,
+  { recovery }: Plan,
+  done: number,
+): Promise<void> {
+  // A border has no pods to drain.
+  const place = { ...input, drainDeadlineMs: 0, directorsDown: true };
+  for (const [at, border] of (recovery?.borders ?? []).entries()) {
+    if (at < done) continue;
+    const found = await describeMachine(operation, place, border.remove);
+    await replaceMachineInPlace(operation, place, border, found);
+    const checkpoint: Checkpoint = { borders: at + 1 };
+    await continueAsNewIfHistoryIsLong(operation, checkpoint, MAX_HISTORY_EVENTS_BEFORE_JOIN);
+  }
+}
+
+async function restoreOnNewDirector(
+  operation: Operation,
+  input: Input,
+  plan: Plan,
+): Promise<EtcdRestoreResult> {
+  const { zone, machine, recovery } = plan;
+  const borders = recovery?.borders.map(({ remove }) => remove.machine) ?? [];
+  const safety = await takeSafetyBackup(operation, plan, input.bucket);
+  const marker = safety === undefined ? undefined : await writeMarker(operation, zone);
+  // The revision bump depends on the old etcd's latest revision, which was unknown at planning time.
+  const seen = [...plan.seen, marker?.revision ?? '0'];
+  const bumpRevision = etcdRevisionBumpForRestore(plan.snapshot, seen, Date.now());
+  const manifest = createManifestEditor(operation, input, plan.steps);
+  await manifest.hold();
+  // After a rollback, the new borders need the old discovery etcd.
+  if (safety !== undefined && borders.length > 0) await registerDeferredBorders(operation, manifest, input);
+  await freeSlotOfNewDirector(operation, input, plan, { manifest, isEtcdUp: safety !== undefined });
+  const steps = (await withoutNeedlessStops(operation, plan)).map((step) =>
+    step.kind === 'snapshot-copy' ? { ...step, plan: { ...step.plan, bumpRevision } } : step,
+  );
+  const refs = await applyPlan(operation, steps, {
+    refs: new Map(Object.entries(plan.uses)),
+    ledger: withoutTemporaryKinds(manifest),
+  });
+  const discovery = await prepareDiscoveryRestore(operation, input);
+  const instanceId = requireOutput(refs, instanceStep(machine.name));
+  const restored = { instanceId, mark: marker?.mark, seed: discovery.seed };
+  const { revision } = await verifyRestoredZone(operation, input, plan, restored);
+  await discovery.resumeRouting();
+  exemptBackupFromRollback(operation);
+  await deleteSnapshotCopy(operation);
+  await deleteOldDirectors(operation, input, plan, manifest);
+  if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
+  return {
+    zone,
+    backup: plan.backup,
+    director: { machine: machine.name, instanceId },
+    replaced: plan.old.instanceId,
+    ...(safety === undefined ? {} : { safety }),
+    revision,
+    ...(borders.length === 0 ? {} : { borders }),
+  };
+}
+
+/** Joins the directors one at a time, because etcd accepts only one learner. */
+async function joinOtherDirectors(
+  operation: Operation,
+  input: Input,
+  { recovery }: Plan,
+  result: EtcdRestoreResult,
+): Promise<EtcdRestoreResult> {
+  const { joins = [], borders = [] } = recovery ?? {};
+  let restored = result;
+  for (const join of joins.slice(result.joined?.length ?? 0)) {
+    await continueAsNewIfHistoryIsLong(operation, { borders: borders.length, restored } satisfies Checkpoint);
+    await joinMachine(operation, input, join);
+    operation.commit(`${join.machine.name} has joined`);
+    restored = { ...restored, joined: [...(restored.joined ?? []), join.machine.name] };
+  }
+  return restored;
+}
+
+const TEMPORARY_KINDS: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
 
 /** Keeps resources that exist only during the restore out of the zone manifest. */
 const withoutTemporaryKinds = (ledger: StepRecorder): StepRecorder => ({
@@ -99,111 +168,11 @@ const withoutTemporaryKinds = (ledger: StepRecorder): StepRecorder => ({
   },
 });
 
-/**
- * Returns the plan's steps with the final etcd revision bump. If the old director is already stopped, the step that
- * stops it is left out, so that a rollback does not start it.
- */
-async function stepsToRun(
-  operation: Operation,
-  { steps: planned, old }: RestorePlan,
-  bumpRevision: number,
-): Promise<RestorePlan['steps']> {
-  const { instanceId, machine } = old;
-  // The revision bump depends on the old etcd's latest revision, which was unknown at planning time.
-  const steps = planned.map((step) =>
-    step.kind === 'snapshot-copy' ? { ...step, plan: { ...step.plan, bumpRevision } } : step,
-  );
-  const { state } = await operation.read['instance.look']({ instanceId }, `describing ${machine}`);
-  if (state === 'running' || state === 'pending') return steps;
-  const halt = stopInstanceStepId(machine);
-  return steps
-    .filter(({ step }) => step !== halt)
-    .map((step) => ({ ...step, after: (step.after ?? []).filter((name) => name !== halt) }));
-}
-
-const COMMIT_REASON = 'the old director is being terminated';
-
 /** Deletes the snapshot copy that the new director restored from. It holds all of etcd's data and is no longer needed. */
 async function deleteSnapshotCopy(operation: Operation): Promise<void> {
   const stuck = await operation.undoNow('snapshot-copy');
   if (stuck.length > 0)
     throw ApplicationFailure.nonRetryable('Cannot remove the copy of the snapshot', 'Leftover');
-}
-
-/** Deletes the old director's instance, its other resources and the files it uploaded. */
-async function deleteOldDirector(
-  operation: Operation,
-  { zone, bucket }: { readonly zone: string; readonly bucket: string },
-  { old }: RestorePlan,
-  manifest: ReturnType<typeof createManifestEditor>,
-): Promise<void> {
-  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepIdPrefix(old.machine)] };
-  const parts = await operation.read['manifest.parts'](
-    wanted,
-    `reading the recorded resources of machine ${old.machine}`,
-  );
-  // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
-  const left = parts.filter(({ kind }) => !(KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind));
-  await operation.passCommitPoint(COMMIT_REASON, async () => {
-    await operation.askOnFailure(`removing ${old.machine}`, async () => {
-      const stuck = await runUndos(
-        // The instance goes first, because its other resources cannot be deleted while it uses them.
-        left.map((part) => undoEntryForManifestResource(part, part.kind === 'instance' ? 2 : 1, zone)),
-        operation,
-      );
-      if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
-    });
-    await manifest.forget(parts.map(({ step }) => step));
-    await deleteMachineFilesFromStore(operation, zone, parts);
-  });
-}
-
-/** How long etcd may fail to respond before it is considered down. */
-const ETCD_TIMEOUT_MS = 2 * MINUTE;
-
-/** Takes and proves a backup of the current etcd. If etcd is down, asks the user whether to continue without one. */
-async function takeSafetyBackup(
-  operation: Operation,
-  origin: BackupOrigin,
-  { zone, bucket }: { readonly zone: string; readonly bucket: string },
-): Promise<string | undefined> {
-  const outage = await etcdOutage(operation, zone);
-  if (outage === undefined) {
-    await takeBackup(operation, origin, bucket, 60 * MINUTE);
-    await operation.askOnFailure('proof', () =>
-      operation.asStep(
-        'proof',
-        () => verifyBackupByRestoring(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
-        'proving the safety backup',
-      ),
-    );
-    return operation.id;
-  }
-  const choice = await operation.ask({
-    id: 'no-safety-backup',
-    text: `etcd of ${origin.domain} is not responding (${outage}), so it cannot be backed up first. Restore anyway?`.slice(
-      0,
-      500,
-    ),
-    choices: ['restore', 'abort'],
-    default: 'abort',
-  });
-  if (choice !== 'restore')
-    throw createDeclinedFailure('The restore was declined because etcd could not be backed up first');
-  return undefined;
-}
-
-/** Returns why etcd is not responding, or `undefined` if it responds. */
-async function etcdOutage(operation: Operation, zone: string): Promise<string | undefined> {
-  const what = 'etcd to respond, so that it can be backed up';
-  const then = 'you are asked whether to continue';
-  try {
-    await operation.waitOrThrow['etcd.answers']({}, { what, then, giveUpMs: ETCD_TIMEOUT_MS, zone });
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
-    return reasonOf(error);
-  }
 }
 
 /** Writes a marker key to the old etcd. No backup contains it, so its absence later shows that etcd was replaced. */

@@ -17,8 +17,8 @@ import {
 } from '../../domain/zone/steps/border-steps.ts';
 import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
-import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { StepRecorder } from '../runtime/steps.ts';
 import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
@@ -162,6 +162,24 @@ export const deregisterReplacedBorders = (
     summary: 'deregistering replaced borders',
     plans: (entry.former ?? []).map((plan) => discoveryMember.plan.parse(plan)),
   });
+
+/** Registers the borders that were replaced while the directors were down. */
+export async function registerDeferredBorders(
+  operation: Operation,
+  manifest: StepRecorder,
+  place: Pick<BorderIdentity, 'bucket' | 'zone'>,
+): Promise<void> {
+  const name = { bucket: place.bucket, key: manifestKey(place.zone) };
+  const { machines } = await operation.read['manifest.about'](name, 'reading the manifest');
+  const steps = machines.filter((machine) => machine.startsWith('border-')).map(discoveryMemberStepId);
+  for (const entry of await readManifestEntries(
+    operation,
+    place,
+    steps,
+    'reading the records of the borders',
+  ))
+    if (entry.former !== undefined) await registerBorder(operation, manifest, place, entry);
+}
 
 export async function registerBorder(
   operation: Operation,

@@ -32,8 +32,11 @@ const MUTATING_WAITS = [
   'zone.wiped',
 ] as const satisfies readonly (keyof MutationActivities)[];
 
-/** Mutations that open sealed keys, and so run on the `pki` task queue. */
-const PKI_MUTATIONS: readonly string[] = ['backup.deliverKey'] satisfies (keyof MutationActivities)[];
+/** Activities that open sealed keys, and so run on the `pki` task queue. */
+const PKI_ACTIVITIES: readonly string[] = [
+  'backup.deliverKey',
+  'keys.ready',
+] satisfies (keyof WaitActivities)[];
 
 type WaitActivities = QueryActivities & Pick<MutationActivities, (typeof MUTATING_WAITS)[number]>;
 
@@ -86,7 +89,7 @@ export function scheduleActivityByName(
   options: ActivityOptions,
   zone?: string,
 ): Promise<unknown> {
-  const outsideZones = PKI_MUTATIONS.includes(name) ? TASK_QUEUES.pki : TASK_QUEUES.aws;
+  const outsideZones = PKI_ACTIVITIES.includes(name) ? TASK_QUEUES.pki : TASK_QUEUES.aws;
   return scheduleActivity(
     name,
     [input],

@@ -4,6 +4,7 @@
  * 1. Poll EC2 for the machines' states, and a border for the cluster's health.
  * 2. If EC2 reports a machine as down, or two independent checks find it unresponsive, and it stays so, start NodeReplace
  *    under the approval given when the watch was enabled. In doubtful cases that operation asks for its own approval.
+ *    If the only director and its disk are lost and the zone file opts in, start EtcdRestore instead.
  * 3. Once a day, start CheckDrift.
  *
  * The watch itself changes nothing. Each operation that it starts has its own undo.
@@ -91,7 +92,7 @@ async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined>
     // Results from before a replacement are stale afterwards, so the next run starts over.
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
     if (judged.ask !== undefined)
-      state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''));
+      state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''), seen);
     state = await checkDriftWhenDue(state);
   }
   return state;
@@ -108,7 +109,7 @@ async function replaceWhileMonitoring(state: ZoneWatchState, monitor: ZoneMonito
   if (typeof now === 'string') return sleep(zoneWatchRetryDelayMs(1)).then(() => state);
   if (isZoneGone(state, now)) return undefined;
   let hasEnded = false;
-  const replacing = replaceFailedMachine(state, off).finally(() => {
+  const replacing = replaceFailedMachine(state, off, now).finally(() => {
     hasEnded = true;
     monitor.wake();
   });
@@ -154,7 +155,11 @@ const isZoneGone = ({ createdAt }: ZoneWatchState, seen: MachineStates): boolean
 function withObservation(state: ZoneWatchState, seen: MachineStates): ZoneWatchState {
   const off = mergeDownMachineObservations(state.off, seen, new Date().toISOString());
   const isOff = (id: string | undefined) => off.some(({ instanceId }) => instanceId === id);
-  const failed = Object.fromEntries(Object.entries(state.failed).filter(([id]) => isOff(id)));
+  // A director that could not be replaced while it was stopped can still be restored once it is lost.
+  const awaitsRestore = (id: string) => id === seen.lostDirector && id !== state.restored?.instanceId;
+  const failed = Object.fromEntries(
+    Object.entries(state.failed).filter(([id]) => isOff(id) && !awaitsRestore(id)),
+  );
   return {
     ...state,
     createdAt: seen.createdAt,
@@ -193,25 +198,61 @@ function replacement(
   return { workflowId: `replace-${zone}-${machine}`, args: [input], parentClosePolicy, staticSummary };
 }
 
+/** Builds the child workflow options for EtcdRestore. A second restore within a day needs a user's approval. */
+function restoration(
+  { zone, environment, bucket, approvedBy, restored }: ZoneWatchState,
+  { machine, instanceId, since }: DownMachine,
+  givenDoubt?: string,
+) {
+  const isRepeated = restored !== undefined && Date.now() - Date.parse(restored.at) < DAY;
+  const doubt = givenDoubt ?? (isRepeated ? `a restore was already started at ${restored.at}` : undefined);
+  const input: StartInput<'EtcdRestore'> = {
+    zone,
+    environment,
+    bucket,
+    backup: 'latest',
+    onlyIfLost: instanceId,
+    actor: zoneWatchInitiatorName(zone),
+    reason: `${machine} is down since ${since}, and its disk is lost; ${doubt ?? `${approvedBy} approved automatic restores`}`,
+    questionDeadlineMs: HOUR,
+    ...(doubt === undefined ? {} : { doubt }),
+  };
+  const staticSummary = `Restore etcd, because ${machine} and its disk are lost`;
+  return { workflowId: `restore-${zone}`, args: [input], parentClosePolicy, staticSummary };
+}
+
+type Loss = Pick<MachineStates, 'lostDirector'>;
+
+/** Chooses the operation that repairs a failed machine, and what the watch remembers about having started it. */
+function repairOf(state: ZoneWatchState, off: DownMachine, { lostDirector }: Loss, doubt?: string) {
+  if (lostDirector !== off.instanceId)
+    return { type: 'NodeReplace', options: replacement(state, off, doubt), remembered: {} };
+  const restored = { instanceId: off.instanceId, at: new Date().toISOString() };
+  return { type: 'EtcdRestore', options: restoration(state, off, doubt), remembered: { restored } };
+}
+
 /** Applies the outcome of a machine replacement to ZoneWatch's state, which might have changed during the replacement. */
 export type ReplacementOutcome = (state: ZoneWatchState) => ZoneWatchState;
 
-/** Runs NodeReplace for a failed machine. A failure is recorded and not retried, since each retry would add a machine. */
+/** Replaces or restores a failed machine. A failure is recorded and not retried, since each retry would add a machine. */
 export async function replaceFailedMachine(
   state: ZoneWatchState,
   off: DownMachine,
+  loss: Loss = {},
 ): Promise<ReplacementOutcome> {
+  const { type, options, remembered } = repairOf(state, off, loss);
   // A failed replacement counts toward the limit too, since it may have left an extra machine.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
   try {
-    await executeChild('NodeReplace', replacement(state, off));
-    return (then) => ({ ...then, done });
+    await executeChild(type, options);
+    return (then) => ({ ...then, ...remembered, done });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     // If a user has already started this replacement, it does not count toward the limit on automatic replacements.
     const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';
     return (then) => ({
       ...then,
+      ...remembered,
       ...(isStartedByUser ? {} : { done }),
       failed: { ...then.failed, [off.instanceId]: reasonOf(error) },
     });
@@ -219,17 +260,19 @@ export async function replaceFailedMachine(
 }
 
 /**
- * Starts a NodeReplace that waits for a user's approval, at most once per instance. A failure to start it is ignored,
+ * Starts a replacement or restore that waits for a user's approval, at most once per instance. A failure to start it is ignored,
  * because a replacement with the same workflow id might already be running.
  */
 async function requestApproval(
   state: ZoneWatchState,
   off: DownMachine,
   doubt: string,
+  loss: Loss,
 ): Promise<ZoneWatchState> {
   if (state.asked === off.instanceId) return state;
-  await startChild('NodeReplace', replacement(state, off, doubt)).catch(activityFailureReason);
-  return { ...state, asked: off.instanceId };
+  const { type, options, remembered } = repairOf(state, off, loss, doubt);
+  await startChild(type, options).catch(activityFailureReason);
+  return { ...state, ...remembered, asked: off.instanceId };
 }
 
 /** Starts a drift check once a day. Drift fails that operation, which triggers a notification. */

@@ -2,9 +2,9 @@ import { ZonewrightError } from '../../errors.ts';
 import type { SnapshotRecord } from '../../etcd/backup.ts';
 import { isProven, type Backup } from '../../etcd/catalogue.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
+import type { MachineConfigInput } from '../../machine-config.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../../plan.ts';
 import { iamRoleStep } from '../steps/access-steps.ts';
-import { maxDirectors } from '../layout/addresses.ts';
 import { zoneLayoutWithMachines, planMachineInSlot, type MachinePlan } from '../layout/layout.ts';
 import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep, machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
@@ -12,11 +12,14 @@ import {
   zoneOverview,
   assertZoneActive,
   resourceRefsByStep,
-  type ManifestEntry,
   type ResourceRef,
   type ZoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
+import { machinesInRole, type ControlPlaneState } from '../state/control-plane.ts';
+import { networkInterfaceStep } from '../steps/slot-steps.ts';
+import { assertSnapshotFits } from './restore-checks.ts';
+import { freeDirectorSlot, needsRecovery, planRecovery, type RecoveryPlan } from './restore-recovery.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
 import { requireExistingResources } from '../state/used-by.ts';
 
@@ -30,8 +33,13 @@ export interface RestorePlan {
     SnapshotRecord,
     'key' | 'versionId' | 'sha256' | 'bytes' | 'nonce' | 'lastRevision'
   >;
-  /** The director to replace. It is stopped first, and removed once the zone works again. */
+  /**
+   * The director to replace. It is stopped first, and removed once the zone works again. With `recovery`, this is the
+   * first old director that has an instance; both fields are empty if there is none.
+   */
   readonly old: { readonly machine: string; readonly instanceId: string };
+  /** Absent if the restore only swaps a zone's one director for another. */
+  readonly recovery?: RecoveryPlan;
   readonly machine: MachinePlan;
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
@@ -72,17 +80,26 @@ export const snapshotCopyStepId = (machine: string): StepName<'snapshot-copy'> =
  * Plans a restore. Pure, so the CLI and the workflow compute the same plan.
  *
  * @param userDataOf renders the machine's user data: `nodeUserData` of `machine/`
- * @throws {ZonewrightError} `InvalidInput` for a backup that is not proven or of another zone; `Conflict` for a zone
- *   that cannot be restored this way
+ * @param observed the states of the directors and borders. Without it, the plan only swaps the zone's one director.
+ * @throws {ZonewrightError} `InvalidInput` for a backup that is not proven, of another zone or too large; `Conflict`
+ *   for a zone that cannot be restored this way
  */
-export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: RenderUserData): RestorePlan {
+export function planRestore(
+  manifest: ZoneManifest,
+  backup: Backup,
+  userDataOf: RenderUserData,
+  observed?: ControlPlaneState,
+): RestorePlan {
   const about = zoneOverview(manifest);
   assertZoneActive(about);
   const snapshot = requireProvenSnapshot(about, backup);
   const { zone, environment, domain } = about;
-  const old = oldDirector(about, manifest.made);
-  const machine = freshDirector(about);
-  const steps = directorSteps(about, machine, old, snapshot, userDataOf);
+  const directors =
+    observed !== undefined && needsRecovery(manifest, observed)
+      ? planDirectorsOfRecovery(manifest, observed, userDataOf)
+      : planSwap(manifest);
+  assertSnapshotFits({ zone, backup: backup.backup }, snapshot.bytes, directors.machine);
+  const steps = directorSteps(about, directors, snapshot, userDataOf);
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
   const uses = requireExistingResources(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
@@ -92,8 +109,7 @@ export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: 
     environment,
     domain,
     backup: backup.backup,
-    old,
-    machine,
+    ...directors,
     steps,
     uses,
     zoneCreatedAt: about.createdAt,
@@ -102,38 +118,66 @@ export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: 
   return { ...plan, hash: sha256Hex(canonicalJson({ restore: plan })) };
 }
 
-function oldDirector({ zone, machines }: ZoneOverview, parts: readonly ManifestEntry[]): RestorePlan['old'] {
-  const directors = machines.filter((name) => parseMachineName(name)?.role === 'director');
-  const [machine, ...others] = directors;
-  const instanceId = resourceRefsByStep(parts).get(instanceStep(machine ?? ''))?.id;
-  if (machine !== undefined && instanceId !== undefined && others.length === 0)
-    return { machine, instanceId };
-  throw new ZonewrightError(
-    'Conflict',
-    `Cannot restore zone "${zone}": it has ${directors.length} directors (${directors.join(', ')}), but a restore needs exactly 1; remove the others first with "zonewright node remove"`,
-  );
+type Directors = Pick<RestorePlan, 'old' | 'machine' | 'recovery'>;
+
+/** Returns the zone's director, if the manifest lists exactly one and knows its instance. */
+export function onlyDirector(manifest: ZoneManifest): RestorePlan['old'] | undefined {
+  const [machine = '', ...others] = machinesInRole(manifest, 'director');
+  const instanceId = resourceRefsByStep(manifest.made).get(instanceStep(machine))?.id;
+  return instanceId !== undefined && others.length === 0 ? { machine, instanceId } : undefined;
 }
 
-function freshDirector({ zone, spec, machines }: ZoneOverview): MachinePlan {
-  const free = Array.from({ length: maxDirectors(spec) }, (_, slot) => slot).find(
-    (slot) => !machines.includes(`director-${slot}`),
-  );
-  if (free !== undefined) return planMachineInSlot(spec, 'director', free);
-  throw new ZonewrightError(
-    'Conflict',
-    `Cannot restore zone "${zone}": no director slot is free for the new director that the restore launches`,
+function planSwap(manifest: ZoneManifest): Directors {
+  const old = onlyDirector(manifest);
+  const slot = old && freeDirectorSlot(manifest, [old.machine]);
+  if (old === undefined || slot === undefined)
+    throw new TypeError(`Cannot plan the restore of "${manifest.zone}" without the states of its directors`);
+  return { old, machine: planMachineInSlot(manifest.spec, 'director', slot) };
+}
+
+function planDirectorsOfRecovery(
+  manifest: ZoneManifest,
+  observed: ControlPlaneState,
+  userDataOf: RenderUserData,
+): Directors {
+  const { machine = '', instanceId = '' } =
+    observed.directors.find((one) => one.instanceId !== undefined) ?? {};
+  return { old: { machine, instanceId }, ...planRecovery(manifest, observed, userDataOf) };
+}
+
+/** The old directors that must be stopped before the new one starts etcd. */
+export function directorsToStop({ old, recovery }: Directors): RestorePlan['old'][] {
+  if (recovery === undefined) return [old];
+  return recovery.directors.flatMap(({ machine, instanceId, state }) =>
+    instanceId === undefined || state === 'terminated' || machine === recovery.displaced?.machine
+      ? []
+      : [{ machine, instanceId }],
   );
 }
 
 /**
- * Plans the steps that swap directors in a restore. The new director boots and gets its certificates while the old one
- * is still serving. Then the old one is stopped, and the snapshot is copied to the new one. An abort deletes the new
- * director and then starts the old one again.
+ * Configures the new director to restore the snapshot. etcd derives its cluster id from the token and the first member's
+ * address, so a recovery uses its own token: an old member that is started again is then rejected as a stranger.
+ */
+function restoringConfig(
+  { cluster, ...config }: MachineConfigInput,
+  sha256: string,
+  recovery: RecoveryPlan | undefined,
+): MachineConfigInput {
+  const suffix = recovery ? `-${sha256Hex(canonicalJson(recovery.directors)).slice(0, 8)}` : '';
+  const etcd = { ...cluster.etcd, token: cluster.etcd.token + suffix, restore: { sha256 } };
+  const discovery = { ...cluster.discovery, token: cluster.discovery.token + suffix };
+  return { ...config, cluster: { ...cluster, etcd, discovery } };
+}
+
+/**
+ * Plans the steps that swap directors in a restore. The new director boots and gets its certificates while the old ones
+ * are still serving. Then the old ones are stopped, and the snapshot is copied to the new one. An abort deletes the new
+ * director and then starts the old ones again.
  */
 function directorSteps(
   { spec, facts, zone, imageId, machines }: ZoneOverview,
-  machine: MachinePlan,
-  old: RestorePlan['old'],
+  directors: Directors,
   { key, versionId, sha256, bytes, lastRevision }: SnapshotRecord,
   userDataOf: RenderUserData,
 ): PlannedStep[] {
@@ -142,27 +186,30 @@ function directorSteps(
       'Conflict',
       `Cannot restore zone "${zone}": its zone manifest does not record the AMI and the S3 bucket of the zone (no "facts" field), because an earlier version of zonewright created it`,
     );
+  const { machine, recovery } = directors;
   const borders = machines.flatMap((name) => {
     const named = parseMachineName(name);
     return named?.role === 'border' ? [planMachineInSlot(spec, 'border', named.slot)] : [];
   });
   const layout = zoneLayoutWithMachines(spec, { ...facts, imageId }, [...borders, machine]);
-  const restore = { sha256 };
-  const own = machineSteps(layout, (config) =>
-    userDataOf({ ...config, cluster: { ...config.cluster, etcd: { ...config.cluster.etcd, restore } } }),
-  ).filter(({ step }) => step.startsWith(machineStepIdPrefix(machine.name)));
+  // A displaced director that keeps its etcd volume also keeps its network interface, which the new one borrows.
+  const borrowed = recovery?.displaced?.hasVolume === true ? networkInterfaceStep(machine.name) : undefined;
+  const own = machineSteps(layout, (config) => userDataOf(restoringConfig(config, sha256, recovery))).filter(
+    ({ step }) => step.startsWith(machineStepIdPrefix(machine.name)) && step !== borrowed,
+  );
   const common = { name: `${layout.domain}-${machine.name}`, role: 'director' };
+  const stops = directorsToStop(directors).map((old): PlannedStep => ({
+    ...common,
+    step: stopInstanceStepId(old.machine),
+    kind: 'instance-halt',
+    summary: `halting ${old.machine}, which is kept until the zone works again`,
+    plan: { instanceId: old.instanceId },
+    after: [certificatesStep(machine.name)],
+    undoneLast: true,
+  }));
   return [
     ...withZoneTags(layout, own),
-    {
-      ...common,
-      step: stopInstanceStepId(old.machine),
-      kind: 'instance-halt',
-      summary: `halting ${old.machine}, which is kept until the zone works again`,
-      plan: { instanceId: old.instanceId },
-      after: [certificatesStep(machine.name)],
-      undoneLast: true,
-    },
+    ...stops,
     {
       ...common,
       step: snapshotCopyStepId(machine.name),
@@ -179,7 +226,7 @@ function directorSteps(
         instanceId: output(instanceStep(machine.name)),
         ...(facts.storePrefix === '' ? {} : { storePrefix: facts.storePrefix }),
       },
-      after: [stopInstanceStepId(old.machine)],
+      after: stops.map(({ step }) => step),
     },
   ];
 }

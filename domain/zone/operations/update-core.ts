@@ -73,7 +73,7 @@ export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserDat
 }
 
 /** Whether a machine was fully set up. False if its last join or replacement was interrupted. */
-function isComplete({ made }: ZoneManifest, machine: string): boolean {
+export function isComplete({ made }: ZoneManifest, machine: string): boolean {
   const refs = resourceRefsByStep(made);
   const member = made.find(({ step }) => step === discoveryMemberStepId(machine))?.plan as
     { instanceId: string } | undefined;

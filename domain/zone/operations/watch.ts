@@ -61,7 +61,7 @@ export interface ReplacementDecision {
   readonly againMs?: number;
 }
 
-interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
+interface Observation extends Pick<MachineStates, 'machines' | 'names' | 'lostDirector'> {
   readonly off: readonly DownMachine[];
   /**
    * True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition.
@@ -85,10 +85,12 @@ export function decideReplacement(
   now: number,
 ): ReplacementDecision {
   const found = seen.off;
-  const [first] = found
+  const candidates = found
     .filter(isConfirmedDown)
     .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_INSTANCE_STATE)
     .toSorted((a, b) => a.since.localeCompare(b.since));
+  // No other machine can be replaced while the zone has no director.
+  const first = candidates.find(({ instanceId }) => instanceId === seen.lostDirector) ?? candidates[0];
   const waiting = found.find(({ state }) => state === NO_INSTANCE_STATE);
   if (first === undefined && waiting !== undefined)
     return { because: `"zonewright node replace" gives ${waiting.machine} another machine` };

@@ -129,6 +129,10 @@ export const autoReplaceSettingsSchema = z
     most: wholeNumber(1, 100)
       .default(3)
       .meta({ description: 'Maximum number of automatic replacements in 24 hours. Default: 3.' }),
+    restore: z.boolean().optional().meta({
+      description:
+        "Restores the newest proven backup automatically if the zone's only director is terminated and no etcd volume survives. Writes since that backup are lost. Default: false.",
+    }),
   })
   .optional()
   .meta({
@@ -136,7 +140,9 @@ export const autoReplaceSettingsSchema = z
       'Replaces stopped or unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off.',
   });
 
+const RESTORE_TEXT = '; if the only director and its disk are lost, the newest proven backup is restored';
+
 export const formatAutoReplaceSettings = (rules: z.output<typeof autoReplaceSettingsSchema>): string =>
   rules === undefined
     ? 'machines are not replaced automatically'
-    : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day`;
+    : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day${rules.restore === true ? RESTORE_TEXT : ''}`;

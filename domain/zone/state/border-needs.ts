@@ -73,7 +73,14 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   RestoreObjects: { fenced: true, activities: ['objects.plan', 'objects.restore'] },
   EtcdRestore: {
     fenced: true,
-    activities: ['etcd.answers', 'nodes.ready', 'restored.add', 'restored.forget', 'services.projected'],
+    activities: [
+      'etcd.answers',
+      'etcd.spares',
+      'nodes.ready',
+      'restored.add',
+      'restored.forget',
+      'services.projected',
+    ],
   },
 };
 

@@ -47,6 +47,8 @@ export interface MachineStates {
   readonly directors?: readonly Director[];
   /** Running instances that fail the EC2 status checks. */
   readonly impaired?: readonly string[];
+  /** The instance id of the only director, if it and its disk are gone and the zone file has `selfReplace.restore`. */
+  readonly lostDirector?: string;
 }
 
 export function directorsInZoneManifest(manifest: ZoneManifest): Director[] {

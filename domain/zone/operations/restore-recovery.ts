@@ -1,0 +1,132 @@
+/**
+ * Plans what a restore does besides swapping one director for another: it replaces dead borders, frees a director slot
+ * and joins the remaining directors.
+ */
+import { ZonewrightError } from '../../errors.ts';
+import { maxDirectors } from '../layout/addresses.ts';
+import { planMachineInSlot, type MachinePlan } from '../layout/layout.ts';
+import { parseMachineName, selectorForMachineResources } from '../layout/machine-names.ts';
+import { isDataLost, type ControlPlaneState, type ObservedMachine } from '../state/control-plane.ts';
+import { selectManifestEntries, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { certificatesStep, type RenderUserData } from '../steps/machine-steps.ts';
+import { planJoin, type JoinPlan } from './join.ts';
+import { hasResourcesToTakeOver, planSameAddressReplacement } from './replace-in-slot.ts';
+import { isComplete, type SameAddressReplacement } from './update-core.ts';
+
+export interface RecoveryPlan {
+  /** The old directors. All of them are deleted once the restored zone works. */
+  readonly directors: readonly ObservedMachine[];
+  /** Set if no slot is free: the old director whose instance is terminated first, because the new one needs its address. */
+  readonly displaced?: ObservedMachine;
+  /** Whether enough directors for a quorum are running, could be started, or are terminated. */
+  readonly quorum: ObservedMachine['state'];
+  /** Replacements of the borders that are not running. They come first, because a restore works through a border. */
+  readonly borders: readonly SameAddressReplacement[];
+  /** The directors that join the restored one, in order. */
+  readonly joins: readonly JoinPlan[];
+}
+
+/** True unless the zone has, and should have, one director, and that director and all borders are running. */
+export const needsRecovery = (manifest: ZoneManifest, { directors, borders }: ControlPlaneState): boolean =>
+  manifest.spec.director.count !== 1 ||
+  directors.length !== 1 ||
+  directors.some(({ state }) => state !== 'running') ||
+  borders.some((border) => !isWorking(manifest, border));
+
+const isWorking = (manifest: ZoneManifest, { machine, state }: ObservedMachine): boolean =>
+  state === 'running' && isComplete(manifest, machine);
+
+/** Returns the lowest director slot that no machine has, if there is one. */
+export const freeDirectorSlot = ({ spec }: ZoneManifest, taken: readonly string[]): number | undefined =>
+  Array.from({ length: maxDirectors(spec) }, (_, slot) => slot).find(
+    (slot) => !taken.includes(`director-${slot}`),
+  );
+
+/** @returns the plan, and the director that the backup is restored on */
+export function planRecovery(
+  manifest: ZoneManifest,
+  { directors, borders }: ControlPlaneState,
+  userDataOf: RenderUserData,
+): { readonly recovery: RecoveryPlan; readonly machine: MachinePlan } {
+  const old = directors.map(({ machine }) => machine);
+  const quorum = quorumState(directors);
+  const free = freeDirectorSlot(manifest, old);
+  const displaced = free === undefined ? chooseDisplaced(directors, quorum) : undefined;
+  const slot = free ?? parseMachineName(displaced?.machine ?? '')?.slot ?? 0;
+  const machine = planMachineInSlot(manifest.spec, 'director', slot);
+  const restored = withOnlyDirector(manifest, machine.name, borders);
+  const joins: JoinPlan[] = [];
+  while (joins.length + 1 < manifest.spec.director.count) {
+    const joined = joins.map((join) => join.machine.name);
+    joins.push(planJoin(restored, { role: 'director' }, userDataOf, joined));
+  }
+  const dead = borders.filter((border) => !isWorking(manifest, border));
+  const replacements = dead.flatMap((border) => replacementOf(manifest, restored, border, userDataOf));
+  if (dead.length === borders.length && replacements.length === 0)
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot restore zone "${manifest.zone}": its manifest lists no border that runs or can be replaced`,
+    );
+  return {
+    machine,
+    recovery: { directors, ...(displaced && { displaced }), quorum, borders: replacements, joins },
+  };
+}
+
+function quorumState(directors: readonly ObservedMachine[]): RecoveryPlan['quorum'] {
+  const isMajority = (...states: readonly ObservedMachine['state'][]) =>
+    directors.filter(({ state }) => states.includes(state)).length > directors.length / 2;
+  if (isMajority('running')) return 'running';
+  return isMajority('running', 'stopped') ? 'stopped' : 'terminated';
+}
+
+/**
+ * Chooses the director that the old etcd can spare most easily. If the quorum is stopped, that is a running one: it
+ * serves no requests, and might be the new director of a restore that failed and was kept.
+ */
+function chooseDisplaced(
+  directors: readonly ObservedMachine[],
+  quorum: RecoveryPlan['quorum'],
+): ObservedMachine | undefined {
+  const lastThatIs = (wanted: ObservedMachine['state']) =>
+    directors.findLast(({ state }) => state === wanted);
+  return (
+    directors.findLast(isDataLost) ??
+    lastThatIs('terminated') ??
+    lastThatIs(quorum === 'running' ? 'stopped' : 'running') ??
+    directors.at(-1)
+  );
+}
+
+/**
+ * Returns the manifest as later steps will find it: with one director, and with certificates for all borders. Planning
+ * a join only needs those entries to exist.
+ */
+function withOnlyDirector(
+  manifest: ZoneManifest,
+  director: string,
+  borders: readonly ObservedMachine[],
+): ZoneManifest {
+  const { environment, made } = manifest;
+  const placeholders = [director, ...borders.map(({ machine }) => machine)].map((name): ManifestEntry => {
+    const step = certificatesStep(name);
+    const owner = { environment, operation: '', step, incarnation: 1, name };
+    return { step, kind: 'machine-certificates', owner, plan: {}, ref: { id: 'to come' } };
+  });
+  const others = made.filter(({ step }) => !step.startsWith('machines/director-'));
+  return { ...manifest, made: [...others, ...placeholders] };
+}
+
+/** Plans nothing for a border whose join ended before it had an Elastic IP. */
+function replacementOf(
+  manifest: ZoneManifest,
+  restored: ZoneManifest,
+  { machine, instanceId }: ObservedMachine,
+  userDataOf: RenderUserData,
+): SameAddressReplacement[] {
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
+  if (!hasResourcesToTakeOver(parts)) return [];
+  const request = { machine, instanceId, force: false };
+  const { hash: _, ...replacement } = planSameAddressReplacement(restored, parts, request, userDataOf);
+  return [replacement];
+}

@@ -1,0 +1,93 @@
+/** What a restore does before it stops anything: it checks that it can succeed, and backs up the current etcd. */
+import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
+import { takeBackup } from './etcd-backup-restore.ts';
+import { verifyBackupByRestoring } from './proof.ts';
+
+/** Patch id. Older runs notice a damaged snapshot or an unusable key only at the step that needs it. */
+const CHECKS_FIRST = 'restore-checks-first';
+
+/** Ends the operation, without a question, if the snapshot, the zone's image or its keys cannot be used. */
+export async function assertRestorePossible(
+  operation: Operation,
+  { zone, backup }: RestorePlan,
+  bucket: string,
+): Promise<void> {
+  if (!patched(CHECKS_FIRST)) return;
+  const then = 'the restore fails';
+  await operation.waitOrThrow['restore.check'](
+    { bucket, zone, backup },
+    { what: 'the snapshot to be checked', then, attemptMs: 30 * MINUTE },
+  );
+  await operation.waitOrThrow['keys.ready'](
+    { zone },
+    { what: `the "pki" Temporal worker to open the zone's keys`, then, giveUpMs: 5 * MINUTE },
+  );
+}
+
+/** How long etcd may fail to respond before it is considered down. */
+const ETCD_TIMEOUT_MS = 2 * MINUTE;
+/** The same if EC2 shows no quorum. The manifest can list directors that are not members, so etcd is still tried. */
+const NO_QUORUM_TIMEOUT_MS = 15_000;
+
+/**
+ * Takes and proves a backup of the current etcd. If etcd is down, asks the user whether to continue without one, unless
+ * the approved plan says that its quorum is terminated.
+ *
+ * @returns the backup's name, or `undefined` if there is none
+ */
+export async function takeSafetyBackup(
+  operation: Operation,
+  plan: RestorePlan,
+  bucket: string,
+): Promise<string | undefined> {
+  const { zone, domain, zoneCreatedAt, recovery } = plan;
+  const outage = await etcdOutage(operation, plan);
+  if (outage === undefined) {
+    await takeBackup(operation, { zone, domain, zoneCreatedAt }, bucket, 60 * MINUTE);
+    await operation.askOnFailure('proof', () =>
+      operation.asStep(
+        'proof',
+        () => verifyBackupByRestoring(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
+        'proving the safety backup',
+      ),
+    );
+    return operation.id;
+  }
+  if (recovery?.quorum === 'terminated') return undefined;
+  const choice = await operation.ask({
+    id: 'no-safety-backup',
+    text: `etcd of ${domain} is not responding (${outage}), so it cannot be backed up first. Restore anyway?`.slice(
+      0,
+      500,
+    ),
+    choices: ['restore', 'abort'],
+    default: 'abort',
+  });
+  if (choice !== 'restore')
+    throw createDeclinedFailure('The restore was declined because etcd could not be backed up first');
+  return undefined;
+}
+
+/** Returns why etcd is not responding, or `undefined` if it responds. */
+async function etcdOutage(
+  operation: Operation,
+  { zone, recovery }: RestorePlan,
+): Promise<string | undefined> {
+  const { quorum = 'running', directors } = recovery ?? {};
+  if (directors?.every(({ state }) => state !== 'running') === true) return 'no director is running';
+  const what = 'etcd to respond, so that it can be backed up';
+  const then = quorum === 'terminated' ? 'the restore continues' : 'you are asked whether to continue';
+  const giveUpMs = quorum === 'running' ? ETCD_TIMEOUT_MS : NO_QUORUM_TIMEOUT_MS;
+  try {
+    await operation.waitOrThrow['etcd.answers']({}, { what, then, giveUpMs, zone });
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
+    return reasonOf(error);
+  }
+}
