@@ -100,6 +100,18 @@ suite('histories and payloads stay small in a large zone', () => {
     });
   });
 
+  test('restoring five directors and three dead borders among 500 workers', async () => {
+    const { border, director } = zoneSpec();
+    const roles = { border: { ...border, count: 3 }, director: { ...director, count: 5 as const } };
+    const world = withServices(activeZone({ ...withWorkers(500), ...roles }), all('x:1'));
+    world.off = [0, 1, 2].map((slot) => world.idOf(`machines/border-${slot}/instance`));
+    const { result } = await run('EtcdRestore', world, { backup: 'nightly', recover: true });
+    assert.partialDeepStrictEqual(result, {
+      borders: ['border-0', 'border-1', 'border-2'],
+      joined: ['director-0', 'director-1', 'director-2', 'director-3'],
+    });
+  });
+
   test('rolling a service and joining, labelling, replacing and removing a node among 500 workers', async () => {
     const wanted = { ...all('x:1'), ...all('x:2', 1) };
     const world = withSent(withServices(activeZone(withWorkers(500)), all('x:1')), wanted);

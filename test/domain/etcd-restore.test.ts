@@ -3,7 +3,6 @@ import { suite, test } from 'node:test';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
-import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planRestore, etcdRevisionBumpForRestore } from '../../domain/zone/operations/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -14,10 +13,6 @@ const zone = activeZone({}, CREATED);
 /** The `machine.json` that the user data writes. */
 const configIn = (userData: string) =>
   machineConfigSchema.parse(JSON.parse(userData.slice(userData.indexOf('{'), userData.lastIndexOf('}') + 1)));
-
-const anotherDirector = zone.made
-  .filter(({ step }) => step === instanceStep('director-0'))
-  .map((part) => ({ ...part, step: instanceStep('director-1') }));
 
 suite('restore plan', () => {
   const plan = planRestore(zone, backup(), nodeUserData);
@@ -103,12 +98,6 @@ suite('restore plan', () => {
       /belongs to a zone of the same name that was created at 2025-01-01/,
     ],
     ['a zone that is being destroyed', { state: 'destroying' }, backup(), /it is destroying/],
-    [
-      'a zone with several directors',
-      { made: [...zone.made, ...anotherDirector] },
-      backup(),
-      /it has 2 directors \(director-0, director-1\), but a restore needs exactly 1/,
-    ],
   ];
   for (const [what, change, given, message] of REFUSED) {
     test(`refuses ${what}`, () => {

@@ -11,4 +11,8 @@ export async function NodeReplace({ machine }: StartInput<'NodeReplace'>): Promi
   if (machine === 'border-0') throw ApplicationFailure.nonRetryable('no capacity', 'Conflict');
 }
 
+export async function EtcdRestore({ zone }: StartInput<'EtcdRestore'>): Promise<void> {
+  if (zone === 'zone10') throw ApplicationFailure.nonRetryable('it has no proven backup', 'InvalidInput');
+}
+
 export async function CheckDrift(): Promise<void> {}

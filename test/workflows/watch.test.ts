@@ -43,6 +43,7 @@ interface Reported {
   /** Changing this makes the running EC2 queries hang, as if their worker had died. */
   deaths?: number;
   off: string[];
+  lostDirector?: string;
   silent: ClusterHealth['silent'];
 }
 
@@ -53,8 +54,14 @@ suite('the zone watch', () => {
   const zones = new Map<string, Reported>();
   const machines = async ({ zone, known, limitMs }: MachineStatusPollInput): Promise<MachineStates> => {
     for (const initialDeaths = zones.get(zone)?.deaths; ;) {
-      const { active, approved = true, off, deaths } = zones.get(zone)!;
-      const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
+      const { active, approved = true, off, deaths, lostDirector } = zones.get(zone)!;
+      const seen = {
+        active: active && approved,
+        names,
+        machines: 4,
+        off: off.map(stopped),
+        ...(lostDirector && { lostDirector }),
+      };
       const isNews = deaths === initialDeaths && unhealthyInstanceKeys(seen).join() !== known.join();
       if (!active || limitMs === 0 || isNews) return seen;
       await Context.current().sleep(20);
@@ -93,8 +100,8 @@ suite('the zone watch', () => {
   });
 
   /** Starts a watch. After the test the zone becomes inactive, which ends the watch. */
-  async function watch(t: TestContext, zone: string, rules = {}) {
-    const reported: Reported = { active: true, off: [], silent: {} };
+  async function watch(t: TestContext, zone: string, rules = {}, initial: Partial<Reported> = {}) {
+    const reported: Reported = { active: true, off: [], silent: {}, ...initial };
     zones.set(zone, reported);
     const { client, nativeConnection: connection } = env;
     const border = await Worker.create({
@@ -133,7 +140,7 @@ suite('the zone watch', () => {
         const { input } = events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
         return JSON.parse(
           Buffer.from(input?.payloads?.[0]?.data ?? []).toString(),
-        ) as StartInput<'NodeReplace'>;
+        ) as StartInput<'NodeReplace'> & StartInput<'EtcdRestore'>;
       },
       50,
     );
@@ -210,6 +217,39 @@ suite('the zone watch', () => {
     reported.off = ['worker-1'];
     await Promise.all([approvedUntilOff, ended]);
     await assert.rejects(env.client.workflow.getHandle('replace-zone07-worker-1').describe(), /not found/);
+  });
+
+  const LOST = { off: ['director-0'], lostDirector: 'i-director-0' };
+
+  test('restores the zone instead of replacing a lost director, even if a replacement has failed', async (t) => {
+    const { said: reported } = await watch(
+      t,
+      'zone09',
+      { failed: { 'i-director-0': 'no API server' } },
+      LOST,
+    );
+    const { actor, backup, onlyIfLost, doubt } = await inputOf('restore-zone09');
+    assert.deepEqual(
+      [actor, backup, onlyIfLost, doubt],
+      ['watch:zone09', 'latest', 'i-director-0', undefined],
+    );
+    reported.off = [];
+    await assert.rejects(env.client.workflow.getHandle('replace-zone09-director-0').describe(), /not found/);
+  });
+
+  test('does not retry a failed restore', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone10', { most: 3 }, LOST);
+    await says(({ failed }) => /no proven backup/.test(failed['i-director-0'] ?? ''));
+    reported.silent = { border: ['i-worker-1'] };
+    assert.equal((await says(({ off }) => off.length === 2)).done.length, 1);
+  });
+
+  test('asks before a second restore within a day, and before a restore during a wider outage', async (t) => {
+    const restored = { instanceId: 'i-earlier', at: new Date(Date.now() - HOUR).toISOString() };
+    await watch(t, 'zone11', { restored }, LOST);
+    assert.match((await inputOf('restore-zone11')).doubt ?? '', /^a restore was already started at/);
+    await watch(t, 'zone12', {}, { ...LOST, off: ['border-0', 'director-0'] });
+    assert.match((await inputOf('restore-zone12')).doubt ?? '', /^2 of 4 machines are off/);
   });
 
   test('starts a drift check once a day', async (t) => {
