@@ -96,6 +96,9 @@ function planText(
       ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
       : []),
     ...services,
+    ...(plan.encryptsSecrets
+      ? ['Secrets   encrypted at the end, if the backup holds unencrypted ones; etcd is then defragmented']
+      : []),
     ...(recovery === undefined ? swapLines(plan) : recoveryLines(plan, recovery)),
   ].join('\n');
 }

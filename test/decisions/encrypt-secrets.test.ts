@@ -1,4 +1,4 @@
-/** UpdateZone, when it turns on the encryption of Secrets. */
+/** UpdateZone when it turns on the encryption of Secrets, and EtcdRestore afterwards. */
 import assert from 'node:assert/strict';
 import {
   directorsWithoutSecretsKey,
@@ -115,5 +115,33 @@ decisionTable({ type: 'UpdateZone', world: interrupted, input: { spec: plain, im
     input: { spec: withEncryptSecrets(plain, false) },
     then: 'InvalidInput',
     changes: [],
+  },
+]);
+
+const converted = activeZone(withEncryptSecrets(zoneSpec(), true));
+if (converted.manifest) converted.manifest = { ...converted.manifest, secretsEncryption: 'finished' };
+const OLD = converted.stepsBelow('machines/director-0/');
+const swapped = {
+  gone: OLD,
+  left: ['folder', ...OLD.map((step) => step.replace('director-0', 'director-1'))],
+};
+
+decisionTable({ type: 'EtcdRestore', world: converted, input: { backup: 'nightly' } }, [
+  {
+    when: 'the zone did not always encrypt its Secrets: the restored ones are encrypted last',
+    then: 'done',
+    ...swapped,
+    check: (run) => {
+      assert.deepEqual(milestonesOf(run).slice(-6), ['manifest.encryption', ...LAST_STEPS]);
+      assert.deepEqual(stateOf(run), { setting: true, progress: 'finished', withoutKey: [] });
+    },
+  },
+  {
+    when: 'a restored Secret cannot be rewritten: the restore stays, and the next update encrypts',
+    answers: { 'secrets.rewrite': fails('GateFailed') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
+    ...swapped,
+    check: isUnfinished,
   },
 ]);

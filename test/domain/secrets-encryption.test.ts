@@ -14,7 +14,11 @@ import { createsEncryptingDirector } from '../../domain/image/encryption-support
 import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
-import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
+import {
+  restoreEncryptsSecrets,
+  secretsEncryptionWarnings,
+  withEncryptSecrets,
+} from '../../domain/zone/operations/encrypt-secrets.ts';
 import { planJoin } from '../../domain/zone/operations/join.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/zone/operations/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -97,6 +101,18 @@ test('an interrupted update continues with the directors that lack the key, then
   assert.deepEqual([replacedBy(half), half.encryption], [['director-2'], { key: [] }]);
   assert.deepEqual([replacedBy(update(encrypted)), update(encrypted).encryption], [[], { key: [] }]);
   assert.equal(update({ ...encrypted, secretsEncryption: 'finished' }).encryption, undefined);
+});
+
+test('a restore encrypts Secrets only where a backup may hold unencrypted ones, and the borders can', () => {
+  const started = { ...zoneWith(true), secretsEncryption: 'started' } as const;
+  const finished = { ...started, secretsEncryption: 'finished' } as const;
+  const withOldBorder = { ...started, imageId: 'ami-0fedcba9876543210' };
+  const zones = [zoneWith(), zoneWith(true), withOldBorder, started, finished];
+  assert.deepEqual(zones.map(restoreEncryptsSecrets), [false, false, false, true, true]);
+  assert.deepEqual(
+    zones.map((zone) => secretsEncryptionWarnings(zone).length),
+    [0, 0, 1, 1, 0],
+  );
 });
 
 test('turning it off is refused, and the other keys of "kubernetes" stay fixed', () => {

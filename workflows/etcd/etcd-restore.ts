@@ -10,6 +10,7 @@
  * 6. Check the zone's health, re-register its nodes and refill service discovery. Delete the snapshot copy.
  * 7. Commit point: terminate the old directors and delete their resources.
  * 8. Join more directors, as NodeJoin does, until the zone has as many as its zone file asks for.
+ * 9. Encrypt the restored Secrets, if the zone turned encryption on after it was created.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -18,6 +19,7 @@ import type { PlannerResult } from '../../domain/planners.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { etcdRevisionBumpForRestore } from '../../domain/zone/operations/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { finishEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../manifest/joins.ts';
 import { createManifestEditor } from '../manifest/manifest.ts';
 import { registerDeferredBorders } from '../node/border.ts';
@@ -72,7 +74,9 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
     await obtainPlanApproval(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
     await replaceDeadBorders(operation, input, plan, checkpoint?.borders ?? 0);
     const restored = checkpoint?.restored ?? (await restoreOnNewDirector(operation, input, plan));
-    return joinOtherDirectors(operation, input, plan, restored);
+    const result = await joinOtherDirectors(operation, input, plan, restored);
+    if (plan.encryptsSecrets) await finishEncryptingSecrets(operation, input);
+    return result;
   });
 
 /** Service discovery runs on the directors, so the new borders are registered in it later. */
@@ -124,6 +128,7 @@ async function restoreOnNewDirector(
   await discovery.resumeRouting();
   exemptBackupFromRollback(operation);
   await deleteSnapshotCopy(operation);
+  if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   await deleteOldDirectors(operation, input, plan, manifest);
   if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
   return {

@@ -36,7 +36,7 @@ export async function startEncryptingSecrets(
   });
 }
 
-/** Steps 3 and 4. The operation must hold the manifest. */
+/** Steps 3 and 4, with which a restore also ends. The operation must hold the manifest. */
 export async function finishEncryptingSecrets(operation: Operation, place: ZoneInStore): Promise<void> {
   const { bucket, zone } = place;
   const directors = await operation.passCommitPoint('the directors encrypt new Secrets', () =>
@@ -55,7 +55,7 @@ export async function finishEncryptingSecrets(operation: Operation, place: ZoneI
 const MAX_PASSES = 3;
 
 /** Step 4, after which a snapshot contains no unencrypted Secret. Every API server must write encrypted Secrets. */
-export async function encryptStoredSecrets(operation: Operation, zone: string): Promise<void> {
+async function encryptStoredSecrets(operation: Operation, zone: string): Promise<void> {
   const summary = 'encrypting the stored Secrets';
   await operation.asStep(
     'secrets',

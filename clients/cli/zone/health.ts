@@ -43,6 +43,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { machineReleaseTableLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
+  const { secretsEncryptionWarnings } = await import('../../../domain/zone/operations/encrypt-secrets.ts');
   const { readBackupWarnings } = await import('../../schedules/zone-schedules.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
@@ -57,7 +58,11 @@ async function health(output: Output, name: string): Promise<ExitCode> {
     const expired = expiryProblems(certificates, 'expired');
     if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
     const { layers, etcd } = found;
-    const warnings = [...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)), ...backupWarnings];
+    const warnings = [
+      ...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)),
+      ...backupWarnings,
+      ...secretsEncryptionWarnings(manifest),
+    ];
     const healthy = expired.length === 0 && layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [
       [layer, state, first],

@@ -4,6 +4,7 @@ import { isProven, type Backup } from '../../etcd/catalogue.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { MachineConfigInput } from '../../machine-config.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../../plan.ts';
+import { restoreEncryptsSecrets } from './encrypt-secrets.ts';
 import { iamRoleStep } from '../steps/access-steps.ts';
 import { zoneLayoutWithMachines, planMachineInSlot, type MachinePlan } from '../layout/layout.ts';
 import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
@@ -40,6 +41,8 @@ export interface RestorePlan {
   readonly old: { readonly machine: string; readonly instanceId: string };
   /** Absent if the restore only swaps a zone's one director for another. */
   readonly recovery?: RecoveryPlan;
+  /** Set if the backup may hold unencrypted Secrets, which the restore then encrypts. */
+  readonly encryptsSecrets?: true;
   readonly machine: MachinePlan;
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
@@ -110,6 +113,7 @@ export function planRestore(
     domain,
     backup: backup.backup,
     ...directors,
+    ...(restoreEncryptsSecrets(manifest) && { encryptsSecrets: true as const }),
     steps,
     uses,
     zoneCreatedAt: about.createdAt,

@@ -27,6 +27,8 @@ export interface BorderRequirements {
 const CHECKS_FENCE_SINCE = '0.2.0';
 
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
+/** Called only once all borders run an image that supports `kubernetes.encryptSecrets`. */
+const ENCRYPTING_SECRETS = ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'];
 const ROLLING = [
   ...activityNamesForResourceKinds('service-placement service-growth'),
   'service.gate',
@@ -55,8 +57,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   UpdateZone: {
     fenced: true,
     activities: [...REMOVING, ...activityNamesForResourceKinds('node-labels'), 'node.labels'],
-    // Secrets are encrypted last, when the borders run an image that supports it.
-    optional: ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'],
+    optional: ENCRYPTING_SECRETS,
   },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },
@@ -81,6 +82,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
       'restored.forget',
       'services.projected',
     ],
+    optional: ENCRYPTING_SECRETS,
   },
 };
 
