@@ -20,7 +20,6 @@ import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-r
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import type { EtcdBackupResult } from '../etcd/etcd-backup-restore.ts';
 import { obtainPlanApproval, hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -155,7 +154,7 @@ async function copyObjects(operation: Operation, { zone, to }: UpgradePlan, buck
     id: `backup-${zone}-before-upgrade`,
     what: `back up ${zone}`,
     input: { zone, bucket },
-  })) as EtcdBackupResult;
+  })) as { readonly backup: string };
   await runChildOperation(operation, {
     type: 'RestoreObjects',
     id: `restore-objects-${to}`,
