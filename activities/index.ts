@@ -55,6 +55,9 @@ import {
 import { guardMutationsWithZoneLock, asReadOnlyActivities } from './runtime/wrappers.ts';
 import type { ResourceHandlers, HandlerSettings } from './runtime/handler-types.ts';
 import { createActivitiesForResourceKinds } from './runtime/handler-activities.ts';
+import { recoveryKeyQueries } from './pki/recovery-key-queries.ts';
+import { recoveryMutations } from './recovery/recovery-mutations.ts';
+import { recoveryQueries } from './recovery/recovery-queries.ts';
 import { accountQueries } from './iam/account-queries.ts';
 import { adoptionQueries } from './zone/adoption-queries.ts';
 import { backupQueries } from './etcd/backup-queries.ts';
@@ -163,6 +166,7 @@ export const createPkiActivities = (clients: WorkerAwsClients, settings: Handler
     ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
     ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
     ...asReadOnlyActivities(keyQueries(clients, settings)),
+    ...asReadOnlyActivities(recoveryKeyQueries(clients, settings)),
   };
 };
 
@@ -171,6 +175,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof objectRestoreQueries> &
   ReturnType<typeof keyQueries> &
+  ReturnType<typeof recoveryKeyQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
 export type MutationActivities = ReturnType<typeof createMutations> &
@@ -190,6 +195,7 @@ const createMutations = (
   ...resourceUpdateMutations(handlers),
   ...recoverySetMutations(clients),
   ...retentionMutations(clients),
+  ...recoveryMutations(clients),
   ...bakeMutations(clients),
   ...borrowedBackupMutations(clients),
   ...environmentMutations(clients),
@@ -223,6 +229,7 @@ export const createAwsQueries = (
   ...machineQueries(clients, settings),
   ...manifestQueries(clients),
   ...objectSourceQueries(clients),
+  ...recoveryQueries(clients),
   ...renderedResourceQueries(clients),
   ...restoreQueries(clients),
   ...planQueries(planStore(clients.s3, settings.bucket)),

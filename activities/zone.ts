@@ -45,6 +45,7 @@ import { nodeQueries } from './node/node-queries.ts';
 import { objectRestoreMutations } from './objects/restore-mutations.ts';
 import { objectRestoreQueries } from './objects/restore-queries.ts';
 import { userObjectQueries } from './objects/user-object-queries.ts';
+import { serviceAnswerQueries } from './service/answer-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
 import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withRetryOnServiceChanges } from './service/watch-changes.ts';
@@ -141,6 +142,7 @@ export function createZoneQueries({
     ...kubernetesObjectQueries(kubernetes),
     ...nodeQueries(kubernetes),
     ...userObjectQueries(kubernetes),
+    ...serviceAnswerQueries(),
     ...serviceQueries({ kubernetes, discovery, gateSecret }),
   };
 }

@@ -56,7 +56,9 @@ await runUntilStopped(async (signal) => {
     },
     pointsHere: (host) => resolvesToBorder(`border.${domain}`, host),
     order: (host, accountKey, stopped) =>
-      orderCertificate({ ...https, region, host, accountKey, program: '/usr/bin/lego', signal: stopped }),
+      https.orders === false
+        ? Promise.reject(new Error('the temporary zone of a drill orders no certificates'))
+        : orderCertificate({ ...https, region, host, accountKey, program: '/usr/bin/lego', signal: stopped }),
   });
   const sealed = new SealedSecrets(files, store);
   const accountKey = () => store.get(`${folder}${ACME_ACCOUNT_KEY_OBJECT}`);

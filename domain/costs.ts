@@ -5,7 +5,7 @@ import type { Kind, PlanOf } from './resources/index.ts';
 import type { Volume } from './volume.ts';
 
 /** Hours per month in AWS pricing. */
-const HOURS = 730;
+export const HOURS_PER_MONTH = 730;
 
 /** A resource to price, taken from a plan step or from an entry of the zone manifest. */
 interface PricedResource {
@@ -71,7 +71,7 @@ const cents = (dollars: number): number => Math.round(dollars * 100) / 100;
 const sumOf = (parts: readonly CostLineItem[]): number =>
   cents(parts.reduce((sum, { monthly }) => sum + monthly, 0));
 
-const hourly = (price: number | undefined) => (price === undefined ? undefined : price * HOURS);
+const hourly = (price: number | undefined) => (price === undefined ? undefined : price * HOURS_PER_MONTH);
 
 /** The resources of a step that are billed by time. All others are free or billed by usage. */
 function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {

@@ -7,12 +7,17 @@ import type { Backup } from './etcd/catalogue.ts';
 import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
+import { planDrill, type KnownZone } from './recovery/drill.ts';
+import { planRecovery } from './recovery/plan.ts';
+import type { RecoverySource, RecoverySourceName } from './recovery/source.ts';
 import { summarizeApplyPlan, planApply } from './services/plan/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow } from './services/plan/change.ts';
 import { computePlanMatchingApproval } from './services/spec/deprecated.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
+import { signInSecretName } from './zone/spec/sign-in.ts';
+import type { Tags } from './zone/state/releases.ts';
 import { planJoin } from './zone/operations/join.ts';
 import { selectorForMachineResources } from './zone/layout/machine-names.ts';
 import { planLabels } from './zone/operations/label.ts';
@@ -56,6 +61,11 @@ export interface PlanSources {
   /** The zone's current state, as needed to plan services. */
   readonly ground: (zone: string) => Promise<ZoneState>;
   readonly services: (digest: string) => Promise<ServicesSpec>;
+  readonly recoverySource: (name: RecoverySourceName) => Promise<RecoverySource>;
+  /** All zones of the environment, including destroyed ones. */
+  readonly zones: () => Promise<readonly KnownZone[]>;
+  /** An image's tags, or `undefined` if it does not exist. */
+  readonly imageTags: (imageId: string) => Promise<Tags | undefined>;
   /** Lists the record sets of a Route 53 hosted zone. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
 }
@@ -171,6 +181,31 @@ export const planners = {
     const observed = isSwap ? undefined : await sources.controlPlane(manifest);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
     return { ...planRestore(manifest, found, userData.node, observed), seen };
+  },
+
+  RecoverZone: async (
+    { zone, spec, facts, sourceZone, backup }: InputOf<'RecoverZone'>,
+    { userData, sources }: PlannerDependencies,
+  ) => {
+    const source = await sources.recoverySource({
+      zone: sourceZone,
+      backup,
+      secrets: [signInSecretName(zone)],
+    });
+    return planRecovery(
+      source,
+      { spec, facts, image: await sources.imageTags(facts.imageId) },
+      userData.node,
+    );
+  },
+
+  RecoveryDrill: async (
+    { zone, backup, ...request }: InputOf<'RecoveryDrill'>,
+    { userData, sources }: PlannerDependencies,
+  ) => {
+    const source = await sources.recoverySource({ zone, backup });
+    const [zones, image] = [await sources.zones(), await sources.imageTags(source.manifest.imageId)];
+    return planDrill({ source, zones, image }, request, userData.node);
   },
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {

@@ -1,4 +1,5 @@
 /** The calls to Temporal's schedule API that the CLI and the activities share. The caller passes in the client. */
+import { drillId } from './recovery/drill-settings.ts';
 import { scheduleOptions, storedSchedule, type DescribedSchedule, type StoredSchedule } from './schedules.ts';
 
 type Options = ReturnType<typeof scheduleOptions>;
@@ -55,7 +56,7 @@ export const backupScheduleId = (zone: string): string => `backup-${zone}`;
 /** Reads all schedules of a zone from Temporal, sorted by id. */
 export async function findZoneSchedules(client: ScheduleClient, zone: string): Promise<StoredSchedule[]> {
   // The list is eventually consistent, so the usual ids are also looked up directly.
-  const ids = new Set([backupScheduleId(zone), `drift-${zone}`]);
+  const ids = new Set([backupScheduleId(zone), `drift-${zone}`, drillId(zone)]);
   for await (const { scheduleId, memo } of client.list())
     if ((memo?.['zonewright'] as { zone?: string } | undefined)?.zone === zone) ids.add(scheduleId);
   const found = await Promise.all([...ids].toSorted().map((id) => findSchedule(client, id)));

@@ -1,19 +1,11 @@
 import { canonicalJson, sha256Hex } from './hash.ts';
-import { planApply } from './services/plan/apply.ts';
-import { zoneStateOf, recordedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
-import { rollOptionsSchema } from './services/plan/roll.ts';
-import type { ServicesSpec } from './services/spec/spec.ts';
+import { planFirstServices, plannedManifest } from './services/plan/new-zone.ts';
+import { recordedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
 import { ZonewrightError } from './errors.ts';
 import type { ZoneFacts } from './zone/layout/facts.ts';
 import type { RenderUserData } from './zone/steps/machine-steps.ts';
-import {
-  machineNames,
-  assertZoneActive,
-  newManifest,
-  type ManifestEntry,
-  type ZoneManifest,
-} from './zone/state/manifest.ts';
-import { planZone, type ZonePlan } from './zone/operations/create.ts';
+import { machineNames, assertZoneActive, type ZoneManifest } from './zone/state/manifest.ts';
+import { planZone } from './zone/operations/create.ts';
 import { type Route53RecordSet } from './zone/dns/environment-records.ts';
 import { planPromotion } from './zone/operations/promote.ts';
 import type { ZoneSpec } from './zone/spec/spec.ts';
@@ -79,7 +71,7 @@ export function planUpgrade(
   mustLoseNothing(manifest);
   if (carryObjects) assertNotOlderKubernetes(manifest, spec);
   const services = recordedServiceSpecs(zoneState);
-  mustRunServices(next, spec, facts, services);
+  planFirstServices(plannedManifest(next, spec, facts), services);
   const plan = {
     zone,
     to: next.zone,
@@ -113,25 +105,6 @@ function assertNotOlderKubernetes({ zone, spec }: ZoneManifest, next: ZoneSpec):
     'Conflict',
     `Cannot carry the objects of zone "${zone}" from Kubernetes ${from} to ${to}: expected the same minor version or a newer one`,
   );
-}
-
-/** @throws {InvalidInput} if the new zone cannot run a service, e.g. because it lacks a scheduling group or HTTPS */
-function mustRunServices(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, services: ServicesSpec): void {
-  const made = plan.steps.map((step): ManifestEntry => {
-    const owner = {
-      environment: plan.environment,
-      operation: 'planned',
-      step: step.step,
-      incarnation: 1,
-      name: step.name,
-    };
-    return { step: step.step, kind: step.kind, owner, plan: step.plan, ref: { id: step.step } };
-  });
-  const zoneState = zoneStateOf(
-    { ...newManifest(plan, spec, new Date(0).toISOString(), facts), made },
-    undefined,
-  );
-  planApply({ ground: zoneState, services, running: {}, options: rollOptionsSchema.parse({}), prune: false });
 }
 
 /** Returns the environment's DNS names to point at the new zone: all if they point at the old zone, otherwise none. */

@@ -20,6 +20,8 @@ export {
   inspectUserObjects as ListUserObjects,
   planObjectRestore as PlanObjectRestore,
 } from './objects/inspect.ts';
+export { recoverZone as RecoverZone } from './recovery/recover-zone.ts';
+export { recoveryDrill as RecoveryDrill } from './recovery/recovery-drill.ts';
 export { restoreObjects as RestoreObjects } from './objects/restore-objects.ts';
 export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-service-update.ts';
 export { labelNode as LabelNode } from './node/label-node.ts';

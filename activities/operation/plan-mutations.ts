@@ -32,6 +32,7 @@ import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
 import { requireBordersSupportOperation, assertImagesCanJoinZone } from '../cloud/store/releases.ts';
 import { readAllTextPagesOrThrow, readPlanOrThrow, type PlanStore } from '../cloud/store/plans.ts';
 import { readServicesSpecOrThrow, readActiveZoneState } from '../cloud/store/services.ts';
+import { recoveryPlanSources } from '../recovery/plan-sources.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
@@ -153,6 +154,7 @@ export const createPlannerDependencies = (
         (await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signalOf())).manifest,
       ground: (zone) => readActiveZoneState(s3, { bucket, zone }, signalOf()),
       services: (services) => readServicesSpecOrThrow(s3, { bucket, services }, signalOf()),
+      ...recoveryPlanSources({ s3, ec2 }, bucket),
       recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackupToRestore(s3, { bucket, zone, backup }, signalOf()),
       controlPlane: (manifest) => describeControlPlane(ec2, manifest, signalOf()),

@@ -13,7 +13,7 @@ import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../conne
 
 /** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
-  readBackups(storeOf(aws, bucket), zone, Date.now());
+  readBackups(backupStoreOf(aws, bucket), zone, Date.now());
 
 /** Lists a zone's backups in the context's zone store, newest first. */
 export const listZoneBackups = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
@@ -21,7 +21,7 @@ export const listZoneBackups = (context: ZonewrightContext, zone: string): Promi
 
 /** Reads a zone's retention rules and pinned backups. */
 export const readZoneBackupRetention = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>
-  withAws(context, (aws) => readRetention(storeOf(aws, context.store.bucket), zone));
+  withAws(context, (aws) => readRetention(backupStoreOf(aws, context.store.bucket), zone));
 
 /** Applies `change` to the zone's retention record and stores the result. */
 export const updateZoneBackupRetention = (
@@ -29,9 +29,9 @@ export const updateZoneBackupRetention = (
   zone: string,
   change: (record: RetentionRecord) => RetentionRecord,
 ): Promise<RetentionRecord> =>
-  withAws(context, (aws) => updateRetentionRecord(storeOf(aws, context.store.bucket), zone, change));
+  withAws(context, (aws) => updateRetentionRecord(backupStoreOf(aws, context.store.bucket), zone, change));
 
-const storeOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
+export const backupStoreOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
   list: (prefix) => listObjects(aws, bucket, prefix),
   read: (key) => readTextWithEtag(aws, bucket, key),
   write: (key, text, etag) => writeTextIfUnchanged(aws, { bucket, key }, text, etag),

@@ -44,16 +44,21 @@ export interface OperationRecordFilter {
   readonly except?: ReadonlySet<string>;
   /** Only this operation: a workflow id, optionally with a run suffix. */
   readonly name?: string;
+  /** Only operations whose id starts with this, such as those of one schedule. */
+  readonly idPrefix?: string;
 }
 
 /** Lazily yields the latest record of each operation, newest operation first. */
 export async function* readOperationRecords(
   aws: Store,
   bucket: string,
-  { since, except, name }: OperationRecordFilter,
+  { since, except, name, idPrefix = '' }: OperationRecordFilter,
 ): AsyncGenerator<OperationRecord> {
   const { workflowId, run } = parseOperationName(name ?? '');
-  const prefix = name === undefined ? PREFIX : `${PREFIX}${workflowId}.${run === undefined ? '' : `${run}/`}`;
+  const prefix =
+    name === undefined
+      ? `${PREFIX}${idPrefix}`
+      : `${PREFIX}${workflowId}.${run === undefined ? '' : `${run}/`}`;
   const latest = new Map<string, { readonly key: string; readonly at: number }>();
   for (const { key, modifiedAt } of await listObjects(aws, bucket, prefix)) {
     if (!RECORD.test(key) || (since !== undefined && modifiedAt < since)) continue;

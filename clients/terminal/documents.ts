@@ -24,6 +24,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { DelegationSet, DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import type { DoctorReport } from '../doctor/doctor.ts';
+import type { DrillSummary } from '../etcd/drills.ts';
 import type { BakedImage } from '../images/catalog.ts';
 import type { Notification } from '../notify/notification.ts';
 import type { OperationStatusWithSource } from '../operations/explain.ts';
@@ -151,6 +152,8 @@ export interface Documents {
   'backups/1': {
     readonly zone: string;
     readonly retention: RetentionRecord;
+    /** The latest recovery drill and, if that did not pass, the latest one that did. */
+    readonly drills: readonly DrillSummary[];
     readonly backups: readonly Backup[];
   };
   /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */

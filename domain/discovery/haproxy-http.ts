@@ -19,6 +19,9 @@ export interface RouterHttps {
   readonly signIn?: RouterSignIn | undefined;
 }
 
+/** The body of the router's own 404 response. */
+export const NO_SUCH_SERVICE = 'no such service';
+
 /** Replaces the forwarding headers that a client sent, so that services can trust them. */
 export const FORWARDING_HEADER_RULES = [
   'http-request del-header X-Forwarded-For',
@@ -102,7 +105,7 @@ export function httpFrontendLines(
     ...byLabel,
     ...byPath,
     ...rules,
-    `http-request return status 404 content-type text/plain string "no such service" if ${unless} !{ var(txn.path) -m found }`,
+    `http-request return status 404 content-type text/plain string "${NO_SUCH_SERVICE}" if ${unless} !{ var(txn.path) -m found }`,
     ...backend,
     'use_backend service_%[var(txn.service)] if { var(txn.service) -m found }',
     'use_backend service_%[var(txn.path)] if { var(txn.path) -m found }',

@@ -94,6 +94,7 @@ export interface AgentZoneSettings {
         readonly directory: string;
         readonly hstsSeconds: number;
         readonly challenge?: 'dns' | undefined;
+        readonly orders?: false | undefined;
         readonly domain?: string | undefined;
         readonly authority?: string | undefined;
       }

@@ -11,6 +11,8 @@ const settings = z.strictObject({
   domain: z.string().optional(),
   /** The ACME challenge type. Default: HTTP-01. */
   challenge: z.literal('dns').optional(),
+  /** False in the temporary zone of a drill, whose router needs only the services CA. */
+  orders: z.literal(false).optional(),
   /** CA certificate (PEM) for verifying the ACME server's HTTPS endpoint. */
   authority: z.string().optional(),
 });

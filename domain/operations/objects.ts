@@ -38,6 +38,8 @@ export const objectOperations = {
     onFailure: 'keep',
     input: zoneOperationInput.extend({
       ...objectRestoreFields,
+      /** Set by a parent operation that has just created the zone, so there is nothing for a safety backup to save. */
+      isNewZone: z.literal(true).optional(),
       /** The time limit of each long step: planning, the safety backup, and writing the objects. */
       limitMs: timeLimitMsSchema.default(2 * HOUR),
     }),

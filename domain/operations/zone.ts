@@ -25,6 +25,8 @@ export const zoneOperations = {
       zone: z.string().min(1),
       spec: zoneSpecSchema,
       facts: zoneFactsSchema,
+      /** Set by a parent operation that applies the zone file's `backups` itself, once it has filled the zone. */
+      deferBackups: z.literal(true).optional(),
     }),
   },
   DestroyZone: {

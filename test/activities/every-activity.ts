@@ -35,7 +35,9 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
   };
   const queries = { ...createAwsQueries(clients, {}, settings), ...createZoneQueries(access) };
   const isQuery = ([name]: [string, unknown]) =>
-    name in queries || name === 'objects.plan' || /\.(describe|ready)$/.test(name);
+    name in queries ||
+    ['objects.plan', 'backup.keyOpens', 'secrets.open'].includes(name) ||
+    /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {
     queries: Object.fromEntries(entries.filter(isQuery)),

@@ -130,6 +130,7 @@ export class Cloud {
     const { recordSets } = this.world;
     const other = this.others.get(zone) ?? Object.assign(new World(), { recordSets, beside: this.world });
     this.others.set(zone, other);
+    this.world.successor = other;
     return other;
   }
 

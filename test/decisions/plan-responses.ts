@@ -13,6 +13,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import type { PlanRequest } from '../../activities/operation/plan-mutations.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
+import { recoverySources } from './recovery-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, uploadedServices } from './zone-store.ts';
 
@@ -22,6 +23,7 @@ const dependenciesOf = (world: World): PlannerDependencies => ({
     manifest: async () => manifestOf(world),
     ground: async () => ({ ...zoneStateOf(manifestOf(world), undefined), recorded: world.services }),
     services: async (digest) => uploadedServices(world, digest),
+    ...recoverySources(world),
     recordSets: async () => world.recordSets,
     controlPlane: (manifest) =>
       observeControlPlane(manifest, {

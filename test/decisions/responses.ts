@@ -8,6 +8,7 @@ import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
 import { objectResponses } from './object-responses.ts';
 import { planResponses } from './plan-responses.ts';
+import { recoveryResponses } from './recovery-responses.ts';
 import { serviceResponses } from './service-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
@@ -29,6 +30,7 @@ export const defaultResponses: Responses = {
   ...backupResponses,
   ...objectResponses,
   ...planResponses,
+  ...recoveryResponses,
   ...serviceResponses,
   'records.complete': () => [],
 

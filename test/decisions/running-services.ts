@@ -14,6 +14,19 @@ export const servicesOf = (images: Readonly<Record<string, string>>): ServicesSp
   return parse(servicesSchema, Object.fromEntries(services), 'the test');
 };
 
+/** `web` is published over HTTP, and `db` is not. */
+export const WEB_AND_DB: ServicesSpec = parse(
+  servicesSchema,
+  {
+    db: { containers: [{ name: 'main', image: 'db:1', port: 5432 }] },
+    web: {
+      containers: [{ name: 'main', image: 'web:1', port: 80 }],
+      public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }],
+    },
+  },
+  'the test',
+);
+
 /** Returns a copy of the world with these services files uploaded to the zone store. */
 export function withSent(world: World, ...sent: readonly ServicesSpec[]): World {
   const all = sent.map((services) => [serializeServicesSpec(services).digest, services]);

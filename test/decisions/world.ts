@@ -59,6 +59,8 @@ export class World {
   recordSets: readonly Route53RecordSet[] = [];
   /** The zone that this one replaces. Both share a zone store. */
   beside: World | undefined;
+  /** The zone that a child operation created. */
+  successor: World | undefined;
   /** The records that operations wrote when they ended. */
   records: readonly OperationRecord[] = [];
 

@@ -15,8 +15,8 @@ const folder = join(import.meta.dirname, '../../docs/operations');
 /** The title of each page names the operations that it describes. */
 const pages = globSync('*.md', { cwd: folder }).map((file) => readFileSync(join(folder, file), 'utf8'));
 
-/** Operations that only run child operations, which the harness covers. `test/zone/upgrade.test.ts` kills their workers. */
-const PARENT_OPERATIONS: readonly OperationType[] = ['UpgradeZone'];
+/** Operations that only run child operations, which the harness covers. `upgrade.test.ts` and `recovery.test.ts` in `test/zone` kill their workers. */
+const PARENT_OPERATIONS: readonly OperationType[] = ['UpgradeZone', 'RecoverZone', 'RecoveryDrill'];
 
 test('the fault injection harness covers every operation', () => {
   const disturbed = new Set([

@@ -48,9 +48,12 @@ export async function recordProduct(): Promise<void> {
         await good('migrate', zone, '--image', renamedRecipe(), '--yes');
         await good('etcd', 'prove', zone);
         await good('etcd', 'defrag', zone, '--force', '--yes');
+        await good('etcd', 'drill', zone, '--yes');
         await good('op', 'clean-up');
         await good('etcd', 'restore', zone, 'latest', '--yes');
         await good('zone', 'promote', zone, '--withdraw', '--yes');
+        await good('zone', 'destroy', zone, '--yes');
+        await good('zone', 'create', ZONE_FILE, '--from-backup', zone, '--yes');
         await good('zone', 'destroy', zone, '--yes');
         await withAws(loadContext(), (aws) =>
           createStrayVpc(aws, { zone, environment: spec.environment.domain }),

@@ -43,6 +43,8 @@ export const GATE_FILES = {
     'test/decisions/encrypt-secrets.test.ts': 0.5,
     'test/decisions/node-replace.test.ts': 0.8,
     'test/decisions/promote-zone.test.ts': 0.8,
+    'test/decisions/recover-zone.test.ts': 0.6,
+    'test/decisions/recovery-drill.test.ts': 0.8,
     'test/decisions/scale.test.ts': 2,
     'test/decisions/update-zone.test.ts': 0.8,
     'test/decisions/upgrade-zone.test.ts': 0.8,

@@ -166,6 +166,9 @@ export class ServiceHarness<Z extends TestZone> {
       backup: unused,
       recordSets: unused,
       controlPlane: unused,
+      recoverySource: unused,
+      zones: unused,
+      imageTags: unused,
       ground: async () => this.zoneState,
       services: async (digest: string) => sent[digest] ?? {},
     };

@@ -17,6 +17,9 @@ const SOURCES = {
   services: missing,
   recordSets: missing,
   controlPlane: missing,
+  recoverySource: missing,
+  zones: missing,
+  imageTags: missing,
 };
 const USER_DATA = { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData };
 

@@ -67,10 +67,11 @@ export class OwnZone {
   file(changes: Changes): string {
     for (const [path, value] of Object.entries(changes))
       this.#document.setIn(path.split('.'), this.#document.createNode(value));
-    return this.#write('zone.yaml', String(this.#document));
+    return this.write('zone.yaml', String(this.#document));
   }
 
-  #write(name: string, text: string): string {
+  /** Writes a file next to the zone file, and returns its path. */
+  write(name: string, text: string): string {
     writeFileSync(join(this.#folder, name), text);
     return join(this.#folder, name);
   }
@@ -100,7 +101,7 @@ export class OwnZone {
     const text = readFileSync(join(root, 'examples/services.yml'), 'utf8')
       .replace('instances: 5', `instances: ${instances}\n  ${more}`)
       .replace('available: 4', `available: ${instances - 1}`);
-    const file = this.#write('services.yml', text);
+    const file = this.write('services.yml', text);
     await good('service', 'apply', file, '--zone', this.name, '--yes', '--soak', '1s');
   }
 

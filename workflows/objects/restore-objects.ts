@@ -31,7 +31,8 @@ export const restoreObjects = (raw: unknown): Promise<RestoreObjectsResult> =>
     const plan = await makePlanOnBorder(operation, input, source);
     const what = `create ${plan.created.count} and overwrite ${plan.overwritten.count} objects in ${zone}, from ${backup}`;
     await obtainPlanApproval(operation, plan.hash, what);
-    const safety = plan.overwritten.count === 0 ? undefined : await takeSafetyBackup(operation, input);
+    const safety =
+      plan.overwritten.count === 0 || input.isNewZone ? undefined : await takeSafetyBackup(operation, input);
     const wayBack = safety === undefined ? '' : ` (backup ${safety} has their previous state)`;
     operation.commit(`some objects may have been restored${wayBack}`);
     const outcome = await writeUntilAccepted(operation, input, source, plan);

@@ -35,7 +35,9 @@ const MUTATING_WAITS = [
 /** Activities that open sealed keys, and so run on the `pki` task queue. */
 const PKI_ACTIVITIES: readonly string[] = [
   'backup.deliverKey',
+  'backup.keyOpens',
   'keys.ready',
+  'secrets.open',
 ] satisfies (keyof WaitActivities)[];
 
 type WaitActivities = QueryActivities & Pick<MutationActivities, (typeof MUTATING_WAITS)[number]>;

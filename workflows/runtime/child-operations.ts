@@ -1,6 +1,7 @@
 /** Runs operations as children of another. Each child has its own lease, rollback, questions and record. */
 import {
   ApplicationFailure,
+  CancellationScope,
   executeChild,
   ParentClosePolicy,
   TemporalFailure,
@@ -32,6 +33,15 @@ export async function runChildOperation(operation: Operation, child: ChildOperat
   await operation.waitIfPaused();
   return operation.askOnFailure(what, () => operation.asStep(what, () => start(operation, child), child.id));
 }
+
+/** Runs a child operation that must run despite a pause, an abort or a failure. Its failure is thrown without a question. */
+export const runChildOperationNonCancellable = (
+  operation: Operation,
+  child: ChildOperation,
+): Promise<unknown> =>
+  CancellationScope.nonCancellable(() =>
+    operation.asStep(child.what, () => start(operation, child), child.id),
+  );
 
 /**
  * Undoes the child operations in reverse order. It stops at the first undo that fails, because the child that remains
@@ -72,10 +82,10 @@ async function refuseIfHoldsData(zone: string): Promise<void> {
 }
 
 async function start(
-  { status, input }: Operation,
+  { status, input, onFailure }: Operation,
   { type, id, what, input: own }: ChildOperation,
 ): Promise<unknown> {
-  const { actor, actorName, reason, environment, questionDeadlineMs, onFailure } = input;
+  const { actor, actorName, reason, environment, questionDeadlineMs } = input;
   const { workflowId } = workflowInfo();
   const inherited = { actor, actorName, environment, questionDeadlineMs, onFailure };
   try {

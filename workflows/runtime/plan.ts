@@ -18,7 +18,7 @@ export const makePlan = <T extends PlannedOperation>(
 ): Promise<PlannerResult<T>> => makeAndRead(operation, type, input, []);
 
 /** Operation types whose plan has an outline: a short summary that the workflow can load instead of the whole plan. */
-type Outlined = 'ApplyServices' | 'CreateZone' | 'UpdateZone';
+type Outlined = 'ApplyServices' | 'CreateZone' | 'RecoverZone' | 'RecoveryDrill' | 'UpdateZone';
 
 /** Makes and stores a plan too large for a workflow history, and returns only its summary. See `readPlanItem`. */
 export const storePlanAndReturnSummary = <T extends Outlined>(

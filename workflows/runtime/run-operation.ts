@@ -148,7 +148,8 @@ function refuseDisallowedActor(
   what: string,
 ): void {
   const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);
-  if (isStartedBySchedule(actor) && !startedBy.includes('schedule'))
+  // A scheduled operation passes its actor on to its children.
+  if (isStartedBySchedule(actor) && workflowInfo().parent === undefined && !startedBy.includes('schedule'))
     throw refuse('a user: this operation cannot be started by a schedule');
   if (isStartedByZoneWatch(actor) && !startedBy.includes('watch'))
     throw refuse('a user: this operation cannot be started by a zone watch');

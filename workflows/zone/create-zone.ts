@@ -109,7 +109,7 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
       ),
     );
   }
-  if (backups !== undefined)
+  if (backups !== undefined && input.deferBackups === undefined)
     await operation.passCommitPoint(`${zone} is active`, () =>
       applyBackupsChange(operation, plan, { after: backups }),
     );

@@ -159,7 +159,7 @@ async function copyObjects(operation: Operation, { zone, to }: UpgradePlan, buck
     type: 'RestoreObjects',
     id: `restore-objects-${to}`,
     what: `restore the objects of ${zone} into ${to}`,
-    input: { zone: to, bucket, sourceZone: zone, backup },
+    input: { zone: to, bucket, sourceZone: zone, backup, isNewZone: true },
   });
 }
 

@@ -60,7 +60,7 @@ export async function assertImagesCanJoinZone(
     assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal), encryptsSecrets, withEtcdQuota);
 }
 
-async function imageTags(
+export async function imageTags(
   ec2: WorkerAwsClients['ec2'],
   ids: readonly string[],
   signal: AbortSignal,

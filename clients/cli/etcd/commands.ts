@@ -14,6 +14,7 @@ import type { RestoreObjectsOptions } from '../../requests/restore-objects.ts';
 import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
+import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 
 interface BackUpOptions extends CadenceOptions {
@@ -72,6 +73,7 @@ export function addEtcdCommands(program: CliCommand): void {
     },
   );
   addBackupCommands(etcd);
+  addDrillCommand(etcd);
   addEtcdUpkeepCommands(etcd);
   setStartOperationAction(
     etcd
@@ -153,12 +155,14 @@ async function list(output: Output, name: string): Promise<void> {
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
   const { listZoneBackups, readZoneBackupRetention } = await import('../../etcd/backups.ts');
   const { previewRetentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
+  const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
   const { zone } = await findZone(name, context);
-  const [backups, retention] = await Promise.all([
+  const [backups, retention, drills] = await Promise.all([
     listZoneBackups(context, zone),
     readZoneBackupRetention(context, zone),
+    readLatestDrills(context, zone),
   ]);
   const { keep } = previewRetentionAfterNextBackup(backups, retention);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
@@ -183,9 +187,10 @@ async function list(output: Output, name: string): Promise<void> {
     ...backups.flatMap(skippedChecks),
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
     `Retention: ${retentionRulesText(retention.rules)}, and all pinned backups`,
+    ...drillLines(zone, drills),
   ];
   output.result(
-    { format: 'backups/1', zone, retention, backups: backups.map(withSnapshotHashes) },
+    { format: 'backups/1', zone, retention, drills, backups: backups.map(withSnapshotHashes) },
     text.join('\n'),
   );
 }

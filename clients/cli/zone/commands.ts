@@ -13,17 +13,28 @@ import type { ZoneShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
 
 const FILE = 'zone file';
+const FROM_BACKUP = [
+  '--from-backup <zone[/backup]>',
+  "fill the zone with the objects and services of a zone's backup (default backup: the newest proven)",
+] as const;
 
 export function addZoneCommands(program: CliCommand): void {
   const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
 
-  const create: OperationRequestBuilder<[file: string]> = async (sources, file) =>
-    (await import('../../requests/create-zone.ts')).prepareCreateZone(sources, file);
+  const create: OperationRequestBuilder<[file: string, options: { readonly fromBackup?: string }]> = async (
+    sources,
+    file,
+    { fromBackup },
+  ) =>
+    fromBackup === undefined
+      ? (await import('../../requests/create-zone.ts')).prepareCreateZone(sources, file)
+      : (await import('../../requests/recover-zone.ts')).prepareRecoverZone(sources, file, fromBackup);
 
   setPrintPlanAction(
     zone
       .command('plan')
       .argument('<file>', FILE)
+      .option(...FROM_BACKUP)
       .option('--svg', 'print the plan as an SVG diagram')
       .description('preview the resources and cost of a new zone')
       .example('zone plan zone.yaml'),
@@ -34,8 +45,10 @@ export function addZoneCommands(program: CliCommand): void {
     zone
       .command('create')
       .argument('<file>', FILE)
+      .option(...FROM_BACKUP)
       .description('create a zone, baking its image first if necessary')
       .example('zone create zone.yaml')
+      .example('zone create zone.yaml --from-backup zone03', 'Recover zone03 from its newest proven backup')
       .example(
         'zone create zone.yaml --ask --detach',
         'Start it now, and approve it later with "op approve" or in Slack',

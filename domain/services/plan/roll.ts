@@ -41,6 +41,8 @@ export const rollOptionsSchema = z.strictObject({
   batch: instanceCountSchema.optional(),
   /** How long the new instances must keep serving after the old ones have stopped, before the commit point. */
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
+  /** Leaves out the service's metric gate, for a zone that has no traffic yet. */
+  skipGate: z.literal(true).optional(),
   /** Users are notified if the roll waits for one step for longer than this many seconds. */
   progressSeconds: z.number().int().min(1).default(120),
   /** A step of the roll fails after waiting this many seconds. A user, or the default answer, decides what follows. */

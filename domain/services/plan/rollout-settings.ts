@@ -43,6 +43,7 @@ export interface RolloutOverrides {
   readonly options: {
     readonly batch?: CountOrPercentage | undefined;
     readonly soakSeconds?: number | undefined;
+    readonly skipGate?: true | undefined;
   };
   /** The desired number of instances. */
   readonly count: number;
@@ -69,7 +70,7 @@ export function rolloutSettingsOf({
   return {
     batches: cumulativeRollBatchSizes(service, count, options.batch ?? strategy.batch, canary?.count),
     ...(canary ? { canary } : {}),
-    ...(strategy.gate ? { gate: strategy.gate } : {}),
+    ...(strategy.gate && !options.skipGate ? { gate: strategy.gate } : {}),
     ...(isTight ? { moves: planSurgeSteps(service, count, old, room) } : {}),
     least: count - room.missing,
     soakSeconds: options.soakSeconds ?? defaultSoakSeconds(strategy),

@@ -16,6 +16,8 @@ export const zoneFactsSchema = z.strictObject({
   environmentHostedZoneId: z.string().min(1).optional(),
   /** The rendered initial Kubernetes resources. Absent if the spec has none. */
   resources: z.array(renderedResourcesSchema).optional(),
+  /** Marks the temporary zone of a recovery drill, which opens no public port and orders no certificate. */
+  drill: z.strictObject({ of: z.string().min(1), operation: z.string().min(1).optional() }).optional(),
   /** How the border connects to Temporal. */
   temporal: z.strictObject({
     address: z.string().regex(/^[^\s:/]+:\d{1,5}$/, 'host and port, e.g. "temporal.example.com:7233"'),

@@ -63,7 +63,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         zone,
         temporal: facts.temporal,
         forwarding: spec.dns.forwarding,
-        https: spec.https,
+        https: spec.https && facts.drill ? { ...spec.https, orders: false } : spec.https,
         signIn: spec.signIn,
         monitoring: spec.monitoring,
         alerts: spec.alerts,

@@ -2,7 +2,7 @@
 import { DEFAULT_RETENTION, RETENTION_RULES, type Retention } from '../../etcd/retention.ts';
 import { isEqualJson } from '../../hash.ts';
 import { cadenceText, type Cadence } from '../../schedules.ts';
-import { cadenceOf, type BackupsSpec } from '../spec/backups.ts';
+import { cadenceOf, type BackupsSpec, type DrillSpec } from '../spec/backups.ts';
 
 /** The `backups` section before and after a change. Either is absent if that zone file has none. */
 export interface BackupsChange {
@@ -22,6 +22,12 @@ export function changedCadence({ before, after }: BackupsChange): Cadence | null
   return isEqualJson(was, is) ? undefined : is;
 }
 
+/** The new settings of the drill schedule: `null` if the schedule is deleted, `undefined` if it is unchanged. */
+export function changedDrill({ before, after }: BackupsChange): DrillSpec | null | undefined {
+  const [was, is] = [before?.drill ?? null, after?.drill ?? null];
+  return isEqualJson(was, is) ? undefined : is;
+}
+
 /**
  * The retention rules to set. A rule that was deleted from the file returns to its default. A rule that the file never
  * had is left alone, because `etcd backup --keep-…` may have set it.
@@ -34,13 +40,20 @@ export const changedRules = ({ before, after }: BackupsChange): Partial<Retentio
     ]),
   );
 
-/** Describes a change for a plan, one line each for the schedule and the retention rules. */
+/** Describes a change for a plan, one line each for the schedules and the retention rules. */
 export function backupsChangeLines(change: BackupsChange): string[] {
   const cadence = changedCadence(change);
+  const drill = changedDrill(change);
   const rules = Object.entries(changedRules(change)).map((rule) => rule.join(' '));
   return [
     ...(cadence === null ? ['the backup schedule is deleted; existing backups are kept'] : []),
     ...(cadence ? [`etcd is backed up ${cadenceText(cadence)}`] : []),
     ...(rules.length === 0 ? [] : [`retention keeps ${rules.join(', ')}`]),
+    ...(drill === null ? ['the drill schedule is deleted'] : []),
+    ...(drill
+      ? [
+          `a drill ${cadenceText(cadenceOf(drill))} pays for a temporary copy of the zone, whose workloads have their real secrets and can reach the internet`,
+        ]
+      : []),
   ];
 }

@@ -4,12 +4,13 @@
  */
 import { withRules, type Retention } from '../../etcd/retention.ts';
 import { isEqualJson } from '../../hash.ts';
+import { drillId } from '../../recovery/drill-settings.ts';
 import { backupScheduleId } from '../../schedule-client.ts';
 import type { StoredSchedule } from '../../schedules.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
-import { changedCadence, changedRules } from './backup-settings.ts';
+import { changedCadence, changedDrill, changedRules } from './backup-settings.ts';
 import type { StoredZoneWatchInput } from './watch.ts';
 
 /** What runs unattended for a zone. */
@@ -20,7 +21,7 @@ export interface ZoneAutomation {
 }
 
 /** The operations whose input refers to nothing of the old zone but its name. */
-const PORTABLE_TYPES: readonly string[] = ['EtcdBackupRestore', 'CheckDrift'];
+const PORTABLE_TYPES: readonly string[] = ['EtcdBackupRestore', 'CheckDrift', 'RecoveryDrill'];
 
 /** Returns the settings to give the new zone. The watch still needs the new zone's `createdAt`. */
 export function planCarryOver(
@@ -38,6 +39,7 @@ export function planCarryOver(
     schedules: schedules
       .filter(({ id, type }) => PORTABLE_TYPES.includes(type) && id.endsWith(`-${zone}`))
       .filter(({ id }) => !(hasOwnSchedule && id === backupScheduleId(zone)))
+      .filter(({ id }) => !(id === drillId(zone) && next.backups && changedDrill(change) !== undefined))
       .map((schedule) => {
         const id = `${schedule.id.slice(0, -zone.length)}${to}`;
         return { ...schedule, id, zone: to, input: { ...schedule.input, zone: to, actor: `schedule:${id}` } };

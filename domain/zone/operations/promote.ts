@@ -75,7 +75,9 @@ export function planPromotion(
   sets: readonly Route53RecordSet[],
 ): PromotePlan {
   assertZoneActive(manifest);
-  const { zone, environment } = manifest;
+  const { zone, environment, facts } = manifest;
+  if (facts?.drill && !withdraw)
+    throw cannot(zone, `it is the temporary zone of a recovery drill of ${facts.drill.of}`);
   const moving = [
     ...new Set([`*.${environment}`, ...mustBeInDomain(environment, names.map(normalizeDnsName))]),
   ];

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { isTimeZone } from '../../cron.ts';
 import { DAY, HOUR, MINUTE } from '../../durations.ts';
+import { MIN_DRILL_INTERVAL_MS } from '../../recovery/drill-settings.ts';
 import {
   cronCadence,
   cronProblem,
@@ -10,6 +11,7 @@ import {
   type Cadence,
 } from '../../schedules.ts';
 import { wholeNumber } from './fields.ts';
+import { zoneNumber } from './zone-names.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = { m: MINUTE, h: HOUR, d: DAY };
 
@@ -77,10 +79,37 @@ const keep = z
       'Retention rules. Periods without a backup do not count. A rule that is not listed keeps the value that "etcd backup --keep-…" gave it, or its default.',
   });
 
+const drill = z
+  .strictObject({
+    ...cadenceFields,
+    every: cadenceFields.every.meta({ description: 'Interval between drills, e.g. "7d". At least 2 hours.' }),
+    cron: cadenceFields.cron.meta({
+      description:
+        'Five-field cron expression, e.g. "0 6 * * mon", instead of "every". Its runs must be at least 2 hours apart.',
+    }),
+    into: zoneNumber.optional().meta({ description: 'Number of the temporary zone. Default: a free one.' }),
+  })
+  .superRefine((spec, context) => {
+    checkCadence(spec, context);
+    if (context.issues.length === 0 && cadenceOf(spec).everyMs < MIN_DRILL_INTERVAL_MS)
+      context.addIssue({
+        code: 'custom',
+        path: [spec.cron === undefined ? 'every' : 'cron'],
+        message: `at least ${MIN_DRILL_INTERVAL_MS / HOUR} hours between drills`,
+      });
+  })
+  .optional()
+  .meta({
+    description:
+      'Scheduled recovery drills. Each builds a temporary copy of the zone from the newest proven backup, whose workloads run with their real secrets. Set exactly one of "every" and "cron". Default: no scheduled drills.',
+  });
+export type DrillSpec = NonNullable<z.output<typeof drill>>;
+
 export const backupsSchema = z
   .strictObject({
     ...cadenceFields,
     keep,
+    drill,
   })
   .superRefine(checkCadence)
   .optional()

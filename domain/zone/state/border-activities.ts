@@ -59,6 +59,7 @@ const CHANGES: readonly Change[] = [
       'resources.ready',
       'secrets.probe',
       'secrets.rewrite',
+      'services.answer',
     ],
   },
 ];

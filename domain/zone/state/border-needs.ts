@@ -71,6 +71,8 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING },
   ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'] },
+  // These calls go to the new zone, whose image the plan checks.
+  RecoverZone: { optional: ['services.answer', 'services.routed', 'cluster.made'] },
   RestoreObjects: { fenced: true, activities: ['objects.plan', 'objects.restore'] },
   EtcdRestore: {
     fenced: true,

@@ -62,10 +62,12 @@ const COMMON: readonly PlannedSecurityGroupRule[] = [
 ];
 
 function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
-  const { spec } = layout;
+  const { spec, facts } = layout;
   return {
     ingress: [
-      ...[...new Set(spec.border.publicPorts)].map((port) => tcpRule(port, ANY_IPV4_PEER, 'public')),
+      ...[...new Set(facts.drill ? [] : spec.border.publicPorts)].map((port) =>
+        tcpRule(port, ANY_IPV4_PEER, 'public'),
+      ),
       ...[...new Set(spec.border.sshFrom)].map((cidr) => tcpRule(SSH, { cidr }, 'ssh')),
       ...(['director', 'worker'] as const).flatMap((role) =>
         securityGroupRulesForDns(securityGroupPeer(role)),

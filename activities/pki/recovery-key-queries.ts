@@ -1,0 +1,46 @@
+import { Context } from '@temporalio/activity';
+import { backupFolder } from '../../domain/etcd/backup.ts';
+import { encryptionKeyOfRecoverySet } from '../../domain/etcd/recovery-set.ts';
+import type { SecretVersionRef } from '../../domain/recovery/plan.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
+import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { StoreSettings } from '../store/document-handler.ts';
+import { sealedKeySchema } from './authority-store.ts';
+import { readStoredSecret } from './stored-secrets.ts';
+
+/** Checks that KMS can still decrypt what a new zone will need. The plaintexts are discarded. */
+export const recoveryKeyQueries = (
+  clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
+  { bucket }: StoreSettings,
+) => ({
+  'backup.keyOpens': asActivity(
+    "decrypt the backup's encryption key",
+    async ({ zone, backup }: { readonly zone: string; readonly backup: string }): Promise<void> => {
+      const signal = Context.current().cancellationSignal;
+      const set = await readRecoverySet(clients.s3, { bucket, folder: backupFolder(zone, backup) }, signal);
+      const document = set && encryptionKeyOfRecoverySet(set);
+      if (document?.sealed === undefined) return;
+      const { key } = parseStoredJsonText(sealedKeySchema, document.text, `"${document.key}" of "${backup}"`);
+      await decryptWithKmsDataKey(clients.kms, key, document.sealed.place, signal);
+    },
+  ),
+
+  'secrets.open': asActivity(
+    'decrypt the secrets of the services',
+    async ({ secrets }: { readonly secrets: readonly SecretVersionRef[] }): Promise<void> => {
+      for (const secret of secrets)
+        if (
+          (await readStoredSecret(clients, bucket, secret, Context.current().cancellationSignal)) ===
+          undefined
+        )
+          throw new ZonewrightError(
+            'InvalidInput',
+            `Cannot find version ${secret.version} of secret "${secret.name}"`,
+          );
+    },
+  ),
+});

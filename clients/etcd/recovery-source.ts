@@ -1,0 +1,55 @@
+/** Finds the backup that a new zone is built from, and describes it in the plan. */
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { readDocument } from '../../connections/zone-store.ts';
+import { formatDuration } from '../../domain/durations.ts';
+import { skippedChecksText } from '../../domain/etcd/proof.ts';
+import { recoverySetKey, recoverySetSchema } from '../../domain/etcd/recovery-set.ts';
+import type { RecoveryOutline } from '../../domain/recovery/plan.ts';
+import {
+  readRecoverySource,
+  type RecoverySource,
+  type RecoverySourceName,
+} from '../../domain/recovery/source.ts';
+import { backupStoreOf, chooseBackup, LATEST_BACKUP_ALIAS, listBackups } from './backups.ts';
+
+/** @param name its `backup` can also be a unique part of a name, or `latest` */
+export const findRecoverySource = (
+  context: ZonewrightContext,
+  { backup: selector = LATEST_BACKUP_ALIAS, ...name }: RecoverySourceName,
+): Promise<RecoverySource> =>
+  withAws(context, async (aws) => {
+    const { bucket } = context.store;
+    const { backup } = chooseBackup(await listBackups(aws, bucket, name.zone), selector, name.zone, {
+      isFit: ({ state }) => state === 'proven',
+      what: 'proven backup',
+    });
+    const recoverySet = (folder: string) =>
+      readDocument(aws, { bucket, key: recoverySetKey(folder) }, recoverySetSchema, 'recovery set');
+    return readRecoverySource(
+      { ...backupStoreOf(aws, bucket), recoverySet },
+      { ...name, backup },
+      Date.now(),
+    );
+  });
+
+/** The section of a plan that says what comes back from the backup. */
+export function recoveryPlanLines(
+  { sourceZone, services, replacedSecrets }: RecoveryOutline,
+  { backup: { backup, startedAt, state, proofs }, set }: RecoverySource,
+): string[] {
+  const age = formatDuration(Date.now() - Date.parse(startedAt));
+  return [
+    `Comes back from ${backup} of ${sourceZone}, ${age} old, Kubernetes ${set.kubernetesVersion}`,
+    '  objects   the Kubernetes objects that users created, with ConfigMaps and Secrets; they are restored first',
+    `  services  ${services.map(({ service, instances }) => `${service} × ${instances}`).join(', ') || 'none'}`,
+    ...(replacedSecrets.length === 0
+      ? []
+      : [
+          `  warning   services get the latest version of ${replacedSecrets.join(', ')}, because the backup's is gone`,
+        ]),
+    ...(state === 'partly proven'
+      ? [`  warning   the backup's proof did not compare: ${skippedChecksText(proofs[0]?.checks ?? [])}`]
+      : []),
+  ];
+}

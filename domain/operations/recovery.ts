@@ -1,0 +1,50 @@
+import { z } from 'zod';
+import { DAY, MINUTE } from '../durations.ts';
+import { DEFAULT_DRILL_TIMEOUT_MS } from '../recovery/drill-settings.ts';
+import { MAX_ZONES } from '../zone/layout/addresses.ts';
+import { zoneFactsSchema } from '../zone/layout/facts.ts';
+import { zoneSpecSchema } from '../zone/spec/spec.ts';
+import { zoneNameSchema, zoneNumber } from '../zone/spec/zone-names.ts';
+import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
+import { objectRestoreFields } from './objects.ts';
+
+export const recoveryOperations = {
+  RecoverZone: {
+    summary: 'Create a zone from a backup: create it, restore the Kubernetes objects, and start the services',
+    // Each child operation locks the new zone. The source zone is not locked, and need not exist.
+    conflicts: 'nothing',
+    again: 'refused',
+    startedBy: ['person'],
+    approval: true,
+    // After a disaster, a zone that lacks one service is worth more than none.
+    onFailure: 'keep',
+    input: zoneOperationInput.extend({
+      /** The specification of the new zone, whose name is `zone`. */
+      spec: zoneSpecSchema,
+      facts: zoneFactsSchema,
+      /** The zone that the backup was taken of. */
+      sourceZone: zoneNameSchema,
+      backup: objectRestoreFields.backup,
+    }),
+  },
+  RecoveryDrill: {
+    summary: "Build a temporary zone from a zone's backup, check its services, and destroy it",
+    conflicts: 'nothing',
+    again: 'refused',
+    startedBy: ['person', 'schedule'],
+    // Creating a schedule approves its drills in advance.
+    approval: true,
+    onFailure: 'roll-back',
+    input: zoneOperationInput.extend({
+      zone: zoneNameSchema,
+      /** Default: the newest proven backup. */
+      backup: objectRestoreFields.backup.optional(),
+      /** The numbers that the temporary zone may have. Default: all. */
+      into: z.array(zoneNumber).min(1).max(MAX_ZONES).optional(),
+      /** The drill fails if the services do not answer within this time. */
+      timeoutMs: z.number().int().min(MINUTE).max(DAY).default(DEFAULT_DRILL_TIMEOUT_MS),
+      /** Half of this limit caps `timeoutMs`. The other half is left for destroying the temporary zone. */
+      limitMs: timeLimitMsSchema.optional(),
+    }),
+  },
+} as const satisfies Record<string, OperationDefinition>;

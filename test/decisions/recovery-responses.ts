@@ -1,0 +1,39 @@
+import type { PlanSources } from '../../domain/planners.ts';
+import { readRecoverySource } from '../../domain/recovery/source.ts';
+import { backupDocuments, PROOF_KEY, storeWith } from '../domain/recovery-fixture.ts';
+import type { Responses } from './response-types.ts';
+import type { World } from './world.ts';
+import { manifestOf, zoneStore } from './zone-store.ts';
+
+const nothing = (): undefined => undefined;
+
+type RecoveryActivity =
+  | `recovery.${'pin' | 'unpin' | 'services'}`
+  | 'drill.hasZone'
+  | 'backup.keyOpens'
+  | 'secrets.open'
+  | 'services.answer';
+
+export const recoveryResponses: Pick<Responses, RecoveryActivity> = {
+  'recovery.pin': nothing,
+  'recovery.unpin': nothing,
+  'recovery.services': (_plan, world) => zoneStore['services.copy']({ bucket: '', from: '', to: '' }, world),
+  'drill.hasZone': ({ operation }, { successor }) =>
+    successor?.manifest?.facts?.drill?.operation === operation && successor.manifest.state !== 'destroyed',
+  'backup.keyOpens': nothing,
+  'secrets.open': nothing,
+  'services.answer': nothing,
+};
+
+/** The world's zone has one backup, with the services that run now. */
+export const recoverySources = (
+  world: World,
+): Pick<PlanSources, 'recoverySource' | 'zones' | 'imageTags'> => ({
+  recoverySource: (name) => {
+    const documents = backupDocuments(manifestOf(world), world.services);
+    const { [PROOF_KEY]: _proof, ...unproven } = documents;
+    return readRecoverySource(storeWith(world.backups === 'proven' ? documents : unproven), name, Date.now());
+  },
+  zones: async () => [manifestOf(world)],
+  imageTags: async () => ({}),
+});

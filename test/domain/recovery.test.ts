@@ -1,0 +1,345 @@
+/** Tests the plans of `zone create --from-backup` and `etcd drill`. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { RELEASE_TAG } from '../../domain/image/plan.ts';
+import { planDrill, type DrillRequest, type KnownZone } from '../../domain/recovery/drill.ts';
+import { planRecovery } from '../../domain/recovery/plan.ts';
+import { readRecoverySource } from '../../domain/recovery/source.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { planFirstServices, plannedManifest } from '../../domain/services/plan/new-zone.ts';
+import { rolloutSettingsOf } from '../../domain/services/plan/rollout-settings.ts';
+import { initialZoneLayout } from '../../domain/zone/layout/layout.ts';
+import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
+import { backupsChangeLines } from '../../domain/zone/operations/backup-settings.ts';
+import { planCarryOver } from '../../domain/zone/operations/carry-over.ts';
+import { planZone } from '../../domain/zone/operations/create.ts';
+import { ingressRuleLines } from '../../domain/zone/operations/print-plan.ts';
+import { planPromotion } from '../../domain/zone/operations/promote.ts';
+import { DEFAULT_RETENTION } from '../../domain/etcd/retention.ts';
+import { scheduleOf } from '../../domain/scheduled-operation.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { CREATED } from './backup-fixture.ts';
+import { recordedService } from './recorded-service.ts';
+import {
+  BACKUP,
+  BACKUP_KEYS,
+  backupDocuments,
+  PROOF_KEY,
+  secretDocument,
+  storeWith,
+  type Documents,
+} from './recovery-fixture.ts';
+import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
+
+const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
+const HTTP = { public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }] };
+const HTTPS = { contact: 'ops@example.com' };
+const SIGN_IN = { issuer: 'https://id.example.com', clientId: 'zone', emailDomains: ['*'] };
+const WITH_SIGN_IN = { public_endpoints: [{ ...HTTP.public_endpoints[0], enable_sso_proxy: true }] };
+
+/** The documents of a backup of zone03. Only the services' specifications matter. */
+function documentsOf(
+  services: Readonly<Record<string, object>> = {},
+  zone: Partial<ZoneSpecInput> = {},
+): Documents {
+  const recorded = Object.entries(services).map(([name, more]) => {
+    const given = { containers: [{ name: 'app', image: 'app:1', port: 80 }], ...more };
+    const spec = parse(servicesSchema, { [name]: given }, 'the test')[name];
+    return [name, { ...recordedService(name), spec }];
+  });
+  const manifest = plannedManifest(planOf(zone), zoneSpec(zone), zoneFacts());
+  return backupDocuments({ ...manifest, createdAt: CREATED }, Object.fromEntries(recorded));
+}
+
+const sourceIn = (documents: Documents, backup?: string) =>
+  readRecoverySource(
+    storeWith(documents),
+    { zone: 'zone03', backup, secrets: ['zone04-sign-in'] },
+    Date.now(),
+  );
+
+const recover = async (documents: Documents, zone: Partial<ZoneSpecInput> = {}, image = {}) =>
+  planRecovery(
+    await sourceIn(documents, BACKUP),
+    { spec: zoneSpec({ zone: 4, ...zone }), facts: zoneFacts(), image },
+    nodeUserData,
+  );
+
+const without = (documents: Documents, key: string): Documents =>
+  Object.fromEntries(Object.entries(documents).filter(([name]) => name !== key));
+const changed = (documents: Documents, key: string, change: object): Documents => ({
+  ...documents,
+  [key]: { ...documents[key], ...change },
+});
+
+suite('a zone from a backup', () => {
+  test('checks each service in the way that it can answer', async () => {
+    const { outline } = await recover(
+      documentsOf({
+        db: {},
+        shop: { public_endpoints: [{ name: 'shop', port: 80, scheme: 'http' }] },
+        web: { ...HTTP, num_instances: 2, health: { path: '/healthz' } },
+      }),
+    );
+    assert.deepEqual(outline.services, [
+      { service: 'db', instances: 1 },
+      { service: 'shop', instances: 1, request: { path: '/', isHealthCheck: false } },
+      { service: 'web', instances: 2, request: { path: '/healthz', isHealthCheck: true } },
+    ]);
+  });
+
+  test('can have the name of the lost zone, in another region and with a newer Kubernetes', async () => {
+    const kubernetes = { ...zoneSpec().kubernetes, version: '1.35.1' };
+    const region = { region: 'eu-west-1', availabilityZones: ['eu-west-1a', 'eu-west-1b', 'eu-west-1c'] };
+    const { outline } = await recover(documentsOf({ web: HTTP }, { kubernetes }), { zone: 3, ...region });
+    assert.deepEqual([outline.zone, outline.sourceZone, outline.backup], ['zone03', 'zone03', BACKUP]);
+  });
+
+  test('has a hash that covers the zone and the services', async () => {
+    const plans = await Promise.all([
+      recover(documentsOf({ web: {} })),
+      recover(documentsOf({ web: {} })),
+      recover(documentsOf({ web: { drain_seconds: 1 } })),
+      recover(documentsOf({ web: {} }), { border: { instanceType: 't3.large' } }),
+    ]);
+    assert.equal(plans[0].outline.hash, plans[1].outline.hash);
+    assert.equal(new Set(plans.map(({ outline }) => outline.hash)).size, 3);
+  });
+
+  test("keeps a secret's version if it still exists, and otherwise takes the latest and says so", async () => {
+    const documents = documentsOf({ web: { secrets: [{ name: 'db', version: OLD }] } });
+    const kept = await recover({ ...documents, ...secretDocument('db', OLD, NEW) });
+    assert.deepEqual(
+      [kept.outline.secrets, kept.outline.replacedSecrets],
+      [[{ name: 'db', version: OLD }], []],
+    );
+    const replaced = await recover({ ...documents, ...secretDocument('db', NEW) });
+    assert.deepEqual(replaced.outline.replacedSecrets, ['db']);
+    assert.equal(replaced.services['web']?.secrets?.[0]?.version, NEW);
+  });
+
+  test('uses a partly proven backup only if it is named', async () => {
+    const documents = changed(documentsOf(), PROOF_KEY, { verdict: 'partly proven' });
+    await assert.rejects(sourceIn(documents), /Cannot find a proven backup of zone "zone03"/);
+    assert.equal((await recover(documents)).outline.backup, BACKUP);
+  });
+
+  const lostKey = { key: 'zones/zone03/pki/secrets-encryption/key.sealed', because: 'it does not exist' };
+  const REFUSALS: Readonly<Record<string, readonly [plan: () => Promise<unknown>, message: RegExp]>> = {
+    'an unproven backup': [
+      () => recover(without(documentsOf(), PROOF_KEY)),
+      /is unproven.*etcd prove zone03/,
+    ],
+    'a damaged backup': [
+      () => recover(changed(documentsOf(), PROOF_KEY, { verdict: 'not proven' })),
+      /is damaged/,
+    ],
+    'a backup without a recovery set': [
+      () => recover(without(documentsOf(), BACKUP_KEYS.recoverySet)),
+      /no recovery set.*etcd restore zone03/,
+    ],
+    "another backup's recovery set": [
+      () => recover(changed(documentsOf(), BACKUP_KEYS.recoverySet, { backup: 'other' })),
+      /belongs to backup "other"/,
+    ],
+    'a missing encryption key': [
+      () => recover(changed(documentsOf(), BACKUP_KEYS.recoverySet, { missing: [lostKey] })),
+      /lacks the key that encrypts/,
+    ],
+    'a missing secret': [
+      () => recover(documentsOf({ web: { secrets: [{ name: 'db', version: OLD }] } })),
+      /web\.secrets\[0\]: "db".*secret set db/,
+    ],
+    'a missing sign-in secret': [
+      () => recover(documentsOf({ web: WITH_SIGN_IN }), { https: HTTPS, signIn: SIGN_IN }),
+      /secret set zone04-sign-in/,
+    ],
+    'an older Kubernetes': [
+      () => recover(documentsOf(), { kubernetes: { ...zoneSpec().kubernetes, version: '1.35.9' } }),
+      /1\.36\.3, which is newer than the zone's 1\.35\.9/,
+    ],
+    'an image that cannot restore objects': [
+      () => recover(documentsOf(), {}, { [RELEASE_TAG]: '0.2.0' }),
+      /has zonewright 0\.2\.0/,
+    ],
+    'a service without a node to run on': [
+      () => recover(documentsOf({ web: { scheduling_group: 'gpu' } })),
+      /services of backup .* in zone04\n.*web\.scheduling_group: "gpu"/,
+    ],
+  };
+  for (const [what, [plan, message]] of Object.entries(REFUSALS))
+    test(`refuses ${what}`, () => assert.rejects(plan(), { type: 'InvalidInput', message }));
+
+  test('starts a service without its metric gate, which has no traffic to measure', () => {
+    const { strategy } = recordedService('web', {
+      strategy: { gate: { prometheus: 'https://prometheus.example.com', query: 'up', above: 0 } },
+    }).spec;
+    const gateWith = (options: { skipGate?: true }) =>
+      rolloutSettingsOf({ service: 'web', strategy, options, count: 1, old: [] }).gate;
+    assert.equal(gateWith({})?.query, 'up');
+    assert.equal(gateWith({ skipGate: true }), undefined);
+  });
+});
+
+suite('a drill', () => {
+  const { bucket } = zoneFacts();
+  const known = (zone: number, more: Partial<KnownZone> = {}): KnownZone => ({
+    zone: zoneName(zone),
+    state: 'active',
+    spec: zoneSpec({ zone }),
+    ...more,
+  });
+  const drill = async (documents: Documents, zones: KnownZone[] = [], request: Partial<DrillRequest> = {}) =>
+    planDrill(
+      { source: await sourceIn(documents), zones: [known(3), ...zones], image: {} },
+      { bucket, ...request },
+      nodeUserData,
+    );
+
+  const PRODUCTION: Partial<ZoneSpecInput> = {
+    border: { instanceType: 't3.small', loadBalancer: true },
+    api: { by: 'load-balancer', from: ['192.0.2.0/24'] },
+    https: { ...HTTPS, domain: 'shop.example.com', challenge: 'dns' },
+    signIn: SIGN_IN,
+    monitoring: true,
+    alerts: [{ webhook: 'https://alerts.example.com/' }],
+    selfReplace: {},
+    backups: { every: '1h', drill: { every: '7d' } },
+    resources: [{ name: 'ebs', path: 'ebs.yaml', role: 'ebs-csi' }],
+  };
+
+  test('builds a zone that takes no traffic, runs nothing unattended and has no controller permissions', async () => {
+    const { spec, facts, creation } = (await drill(documentsOf({}, PRODUCTION))).outline;
+    const plan = planZone(spec, facts, nodeUserData);
+    const original = planZone(zoneSpec(PRODUCTION), zoneFacts(), nodeUserData);
+    assert.equal(plan.hash, creation);
+    const exposure = (zone: typeof plan) => {
+      const roles = zone.steps
+        .filter(({ kind }) => kind === 'role')
+        .map((step) => step.plan as PlanOf<'role'>);
+      const actions = roles.flatMap(({ statements }) => statements.flatMap(({ Action }) => Action));
+      return {
+        isOpen: ingressRuleLines(zone).some((line) => line.includes('0.0.0.0/0')),
+        hasBalancer: zone.steps.some(({ kind }) => kind === 'load-balancer'),
+        changesEc2: actions.some((action) => action.startsWith('ec2:')),
+        changesDns: actions.some((action) => action.startsWith('route53:')),
+        isWatched: zone.selfReplace !== undefined,
+        isBackedUp: zone.backups !== undefined,
+        alertsOrSignsIn: /alerts\.example\.com|id\.example\.com/.test(configsOf(zone === plan)),
+      };
+    };
+    const configsOf = (isDrill: boolean): string => {
+      const layout = isDrill
+        ? initialZoneLayout(spec, facts)
+        : initialZoneLayout(zoneSpec(PRODUCTION), zoneFacts());
+      return JSON.stringify(layout.machines.map((machine) => machineConfig(layout, machine)));
+    };
+    for (const [what, is] of Object.entries(exposure(original))) assert.ok(is, `the original: ${what}`);
+    for (const [what, is] of Object.entries(exposure(plan))) assert.ok(!is, `the temporary zone: ${what}`);
+    assert.match(configsOf(true), /"orders":false/);
+    assert.doesNotMatch(configsOf(false), /"orders"/);
+    assert.throws(
+      () => planPromotion(plannedManifest(plan, spec, facts), { names: [], withdraw: false }, []),
+      /Cannot promote zone "zone13": it is the temporary zone of a recovery drill of zone03/,
+    );
+  });
+
+  test('reaches TLS services and services with a sign-in, and leaves out those that need the outside', async () => {
+    const services = {
+      api: {
+        public_endpoints: [{ name: 'api', port: 80 }],
+        service_credentials: [{ name: 'api', enable_server: true }],
+      },
+      legacy: { scheduling_group: 'rack' },
+      portal: { oauth2_clients: [{ name: 'portal', version: OLD }] },
+      web: WITH_SIGN_IN,
+    };
+    const hosts = { cidr: '192.168.7.0/24' };
+    const { outline, services: started } = await drill(documentsOf(services, { ...PRODUCTION, hosts }));
+    assert.deepEqual(Object.keys(outline.leftOut), ['legacy', 'portal']);
+    assert.deepEqual(
+      outline.services.filter(({ request }) => request).map(({ service }) => service),
+      ['api', 'web'],
+    );
+    const { spec, facts } = outline;
+    const [api] = planFirstServices(
+      plannedManifest(planZone(spec, facts, nodeUserData), spec, facts),
+      started,
+    ).rolls;
+    assert.equal(api?.shape.health.secure, true);
+    assert.equal(spec.hosts, undefined);
+  });
+
+  test("takes a free number, and a destroyed zone's only if it must", async () => {
+    const zoneOf = async (zones: KnownZone[], into?: number[]) =>
+      (await drill(documentsOf(), zones, { into })).outline.zone;
+    const lost = known(13, { state: 'destroyed' });
+    assert.equal(await zoneOf([]), 'zone13');
+    assert.equal(await zoneOf([known(13)]), 'zone11');
+    assert.equal(await zoneOf([lost]), 'zone11');
+    assert.equal(await zoneOf([{ ...lost, facts: zoneFacts({ drill: { of: 'zone03' } }) }]), 'zone13');
+    assert.equal(await zoneOf([lost], [3, 13]), 'zone13');
+    assert.equal(await zoneOf([], [4]), 'zone04');
+    await assert.rejects(zoneOf([], [3]), /zone03 is not free/);
+    await assert.rejects(zoneOf([known(4), known(5)], [4, 5]), /no zone number is free/);
+  });
+
+  test("gets a VPC range of the original's size that no other zone has", async () => {
+    const network = { cidr: '10.255.240.0/20' };
+    const neighbour = known(5, { spec: zoneSpec({ zone: 5, network: { cidr: '10.255.224.0/23' } }) });
+    const { spec } = (await drill(documentsOf({}, { network }), [neighbour])).outline;
+    assert.equal(spec.network.cidr, '10.255.208.0/20');
+    assert.equal((await drill(documentsOf())).outline.spec.network.cidr, undefined);
+  });
+
+  test('is refused while an earlier one has a zone, without its image, and from another bucket', async () => {
+    const left = known(13, {
+      state: 'destroying',
+      facts: zoneFacts({ drill: { of: 'zone03', operation: 'x' } }),
+    });
+    await assert.rejects(drill(documentsOf(), [left]), /zone13, the temporary zone of "x", still exists/);
+    await assert.rejects(drill(documentsOf(), [], { bucket: 'other' }), /not taken into the bucket "other"/);
+    const state = { source: await sourceIn(documentsOf()), zones: [], image: undefined };
+    assert.throws(() => planDrill(state, { bucket }, nodeUserData), /image "ami-\w+" no longer exists/);
+  });
+
+  test('in the zone file needs two hours between runs, and is in the plan', () => {
+    const withDrill = (settings: object) => zoneSpec({ backups: { every: '1h', drill: settings } });
+    assert.throws(
+      () => withDrill({ every: '1h' }),
+      /backups\.drill\.every: "1h" — expected at least 2 hours/,
+    );
+    assert.throws(() => withDrill({ cron: '0 * * * *' }), /backups\.drill\.cron.*at least 2 hours/);
+    assert.throws(() => withDrill({ cron: 'often' }), /five cron fields/);
+    assert.throws(() => withDrill({}), /exactly one of "every" and "cron"/);
+    const { backups } = withDrill({ cron: '0 6 * * mon' });
+    assert.match(
+      backupsChangeLines({ after: backups }).join('\n'),
+      /a drill at "0 6 \* \* mon" .*real secrets/,
+    );
+  });
+
+  test("schedule moves to an upgrade's new zone, unless that zone's file changes it", () => {
+    const backups = { every: '1h', drill: { every: '7d' } };
+    const schedules = [
+      scheduleOf('drill-zone03', {
+        type: 'RecoveryDrill',
+        zone: 'zone03',
+        cadence: { everyMs: 1e9 },
+        input: {},
+      }),
+    ];
+    const carried = (next: ZoneSpecInput['backups']) =>
+      planCarryOver(
+        activeZone({ backups }),
+        { schedules, rules: DEFAULT_RETENTION, watch: undefined },
+        zoneSpec({ zone: 4, backups: next }),
+      ).schedules.map(({ id }) => id);
+    assert.deepEqual(carried(backups), ['drill-zone04']);
+    assert.deepEqual(carried({ every: '1h' }), []);
+  });
+});

@@ -1,0 +1,189 @@
+/** Tests the plans that users approve for `zone create --from-backup` and `etcd drill`. */
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createPlannerDependencies } from '../../activities/operation/plan-mutations.ts';
+import { recoveryKeyQueries } from '../../activities/pki/recovery-key-queries.ts';
+import { recoveryMutations } from '../../activities/recovery/recovery-mutations.ts';
+import { readZoneBackupRetention } from '../../clients/etcd/backups.ts';
+import { drillLines, readLatestDrills } from '../../clients/etcd/drills.ts';
+import { prepareRecoverZone } from '../../clients/requests/recover-zone.ts';
+import { prepareRecoveryDrill } from '../../clients/requests/recovery-drill.ts';
+import type { OperationRequest } from '../../clients/requests/request.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
+import { DAY, HOUR } from '../../domain/durations.ts';
+import { operations } from '../../domain/operations.ts';
+import { planners } from '../../domain/planners.ts';
+import type { RecoveryReport } from '../../domain/recovery/report.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { startCloud, type Cloud } from '../activities/emulator.ts';
+import { recordedService } from '../domain/recorded-service.ts';
+import { BACKUP, backupDocuments, secretDocument, type Documents } from '../domain/recovery-fixture.ts';
+import { activeZone, zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+
+const { bucket } = zoneFacts();
+const folder = mkdtempSync(join(tmpdir(), 'zonewright-recovery-'));
+const file = join(folder, 'zone.yaml');
+let cloud: Cloud;
+let sources: RequestDependencies;
+
+async function put(documents: Documents): Promise<void> {
+  for (const [Key, document] of Object.entries(documents))
+    await cloud.clients.s3.send(
+      new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }),
+    );
+}
+
+const inActivity = <T>(body: () => Promise<T>): Promise<T> =>
+  new MockActivityEnvironment().run(body) as Promise<T>;
+
+/** The hash that the Temporal worker computes from the request's input. */
+const workerHash = ({ type, input }: OperationRequest<'RecoverZone'> | OperationRequest<'RecoveryDrill'>) =>
+  inActivity(async () => {
+    const parsed = operations[type].input.parse({ ...input, actor: 'alice' });
+    return (await planners[type](parsed as never, createPlannerDependencies(cloud.clients, bucket))).outline
+      .hash;
+  });
+
+const manifest = () => ({ ...activeZone(), imageId: cloud.front.sourceImageId });
+
+before(async () => {
+  cloud = await startCloud();
+  await cloud.bucket(bucket);
+  const context = {
+    name: 'cloud',
+    temporal: { address: '127.0.0.1:1', namespace: 'dev' },
+    aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
+    store: { bucket },
+    environment: { name: 'prod', domain: 'prod.example.com', zones: 'odd' },
+    // No name server listens here.
+    dns: { resolvers: ['127.0.0.1:1'] },
+  };
+  sources = { context } as RequestDependencies;
+  writeFileSync(file, JSON.stringify(zoneSpec({ image: { id: cloud.front.sourceImageId } })));
+  await put(backupDocuments(manifest(), { web: recordedService('web') }));
+});
+after(async () => {
+  await cloud.stop();
+  rmSync(folder, { recursive: true });
+});
+
+test('plans a zone from a backup whose zone this bucket has never known, under the same name', async () => {
+  const request = await prepareRecoverZone(sources, file, 'zone03');
+  assert.deepEqual([request.id, request.input.backup], ['recover-zone03', BACKUP]);
+  assert.equal(await workerHash(request), request.hash);
+  for (const line of [
+    /^ {2}services {2}web × 1$/m,
+    /contents of volumes do not come back/,
+    /service discovery/,
+    /logs and metrics/,
+    /CAs and keys/,
+    /none moves until you run "zonewright zone promote zone03"/,
+  ])
+    assert.match(request.plan, line);
+  assert.equal((await prepareRecoverZone(sources, file, 'zone03/1a2b')).hash, request.hash);
+});
+
+test('refuses a backup that is misspelled or does not exist', async () => {
+  const refused = (from: string, error: object) =>
+    assert.rejects(prepareRecoverZone(sources, file, from), error);
+  await refused('zone3', { expectation: /did you mean "zone03"/ });
+  await refused('zone03/', { expectation: /"zone03\/<backup>"/ });
+  await refused('zone03/nope', { message: /no backup has this name/ });
+  await refused('zone07', { message: /Cannot find a proven backup of zone "zone07"/ });
+});
+
+test('plans a drill, and says what it costs and can reach', async () => {
+  await put({ [manifestKey('zone03')]: manifest() });
+  const request = await prepareRecoveryDrill(sources, 'zone03', {});
+  assert.deepEqual([request.id, request.input.backup, request.input.into], ['drill-zone03', BACKUP, [13]]);
+  assert.equal(await workerHash(request), request.hash);
+  assert.match(request.plan, /real Secrets and can reach the internet/);
+  assert.match(request.plan, /costs while it exists: about \$0\.\d\d an hour/);
+});
+
+test("a scheduled drill chooses its backup and one of the account's numbers at each run", async () => {
+  const { input, takesAway = '' } = await prepareRecoveryDrill(sources, 'zone03', {
+    cadence: { everyMs: DAY },
+  });
+  assert.deepEqual([input.backup, input.into], [undefined, [1, 3, 5, 7, 9, 11, 13, 15]]);
+  assert.match(takesAway, /can reach the internet/);
+});
+
+test('refuses bad options of a drill', async () => {
+  const refused = (options: object, error: object) =>
+    assert.rejects(prepareRecoveryDrill(sources, 'zone03', options), error);
+  await refused({ into: '9' }, { expectation: /did you mean "zone09"/ });
+  await refused({ into: 'zone04' }, { expectation: /assigns to this account/ });
+  await refused({ into: 'zone03' }, { message: /zone03 is not free/ });
+  await refused({ timeoutMs: 1_000 }, { expectation: /from 1m to 1d/ });
+  await refused({ cadence: { everyMs: HOUR } }, { expectation: /at least 2 h/ });
+  await refused({ cadence: { everyMs: DAY }, backup: BACKUP }, { expectation: /newest proven/ });
+});
+
+test("an operation's pin neither replaces nor removes another", async () => {
+  const activities = recoveryMutations(cloud.clients);
+  const pinnedAfter = async (name: 'recovery.pin' | 'recovery.unpin', operation: string) => {
+    const at = new Date().toISOString();
+    await inActivity(() => activities[name]({ bucket, zone: 'zone03', backup: BACKUP, operation, at }));
+    return (await readZoneBackupRetention(sources.context, 'zone03')).pins[BACKUP]?.actor;
+  };
+  assert.equal(await pinnedAfter('recovery.pin', 'first'), 'first');
+  assert.equal(await pinnedAfter('recovery.pin', 'second'), 'first');
+  assert.equal(await pinnedAfter('recovery.unpin', 'second'), 'first');
+  assert.equal(await pinnedAfter('recovery.unpin', 'first'), undefined);
+});
+
+test('a secret that KMS cannot decrypt is refused, and not retried', async () => {
+  const version = 'a'.repeat(12);
+  await put(secretDocument('db', version));
+  const open = recoveryKeyQueries(cloud.clients, { bucket })['secrets.open'];
+  await assert.rejects(
+    inActivity(() => open({ secrets: [{ name: 'db', version }] })),
+    { nonRetryable: true },
+  );
+});
+
+test('shows the latest drill, and after a failed one the last recovery time', async () => {
+  const lines = async () =>
+    drillLines('zone03', await readLatestDrills(sources.context, 'zone03')).join('\n');
+  const record = (workflowId: string, end: object): Documents => {
+    const operation = `${workflowId}.0123abcd`;
+    const content = {
+      operation,
+      workflowId,
+      type: 'RecoveryDrill',
+      input: {},
+      startedAt: '2026-01-05T06:00:00.000Z',
+      steps: [],
+      ...end,
+    };
+    return { [`operations/${operation}/1.json`]: content };
+  };
+  assert.match(await lines(), /none yet/);
+  const result: RecoveryReport = {
+    zone: 'zone13',
+    sourceZone: 'zone03',
+    backup: BACKUP,
+    backupStartedAt: '2026-01-05T05:00:00.000Z',
+    objects: { restored: 3, refused: 0 },
+    answered: ['web'],
+    routed: [],
+    recoveryMs: 600_000,
+    phasesMs: { zone: 500_000, objects: 40_000, services: 60_000 },
+  };
+  await put(record('drill-zone03-2026-01-05T06:00:00Z', { outcome: 'done', result }));
+  // S3 dates objects to the second.
+  await sleep(1_100);
+  await put(record('drill-zone03', { outcome: 'rolled back', error: 'web did not answer' }));
+  assert.match(
+    await lines(),
+    /: failed: web did not answer\n.*: recovered in 10 min 0 s \(zone 8 min 20 s, /,
+  );
+});

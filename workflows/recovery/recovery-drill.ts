@@ -1,0 +1,125 @@
+/**
+ * RecoveryDrill: rehearses the recovery of a zone in a temporary one, through child operations. It never locks the
+ * original zone, and asks no question after its approval.
+ *
+ * 1. Pin the backup. It is unpinned after step 4, whatever the outcome.
+ * 2. Create the temporary zone (CreateZone).
+ * 3. Restore the Kubernetes objects in isolation (RestoreObjects), and start the services (ApplyServices).
+ * 4. Check that the services answer through the zone's router.
+ * 5. Destroy the temporary zone (DestroyZone), also after a failure, an abort or the timeout.
+ */
+import { ApplicationFailure, CancellationScope, isCancellation, TemporalFailure } from '@temporalio/workflow';
+import { formatDuration } from '../../domain/durations.ts';
+import type { FailureType } from '../../domain/errors.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { operations, type InputOf } from '../../domain/operations.ts';
+import { isStartedBySchedule } from '../../domain/operations/definition.ts';
+import type { DrillOutline } from '../../domain/recovery/drill.ts';
+import type { RecoveryReport } from '../../domain/recovery/report.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { markOperationApproved, obtainPlanApproval } from '../runtime/approval.ts';
+import { runChildOperation, runChildOperationNonCancellable } from '../runtime/child-operations.ts';
+import { NO_ROLLBACK_FAILURE_TYPE } from '../runtime/failure-types.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { storePlanAndReturnSummary } from '../runtime/plan.ts';
+import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
+
+type Input = InputOf<'RecoveryDrill'>;
+
+export const recoveryDrill = (raw: unknown): Promise<RecoveryReport> =>
+  runOperation(operations.RecoveryDrill, raw, async (operation, input) => {
+    const plan = await storePlanAndReturnSummary(operation, 'RecoveryDrill', input);
+    await assertKeysOpen(operation, plan);
+    if (isStartedBySchedule(input.actor)) markOperationApproved(operation);
+    await obtainPlanApproval(operation, plan.hash, `rehearse the recovery of ${input.zone} in ${plan.zone}`);
+    return operation.withFailurePolicy('roll-back', async () => {
+      let report: RecoveryReport;
+      try {
+        report = await withBackupPinned(operation, plan, input.bucket, () =>
+          withTimeout(input, () => rebuild(operation, plan, input)),
+        );
+      } catch (error) {
+        if (error instanceof TemporalFailure && !isKept(error))
+          await destroyTemporaryZone(operation, plan.zone, input, error);
+        throw error;
+      }
+      await destroyTemporaryZone(operation, plan.zone, input);
+      return report;
+    });
+  });
+
+/** True if the user passed `--on-failure keep`, to inspect the temporary zone. */
+const isKept = (error: TemporalFailure): boolean =>
+  error instanceof ApplicationFailure && error.type === NO_ROLLBACK_FAILURE_TYPE;
+
+function rebuild(operation: Operation, plan: DrillOutline, input: Input): Promise<RecoveryReport> {
+  const { zone, spec, creation } = plan;
+  const facts = { ...plan.facts, drill: { of: input.zone, operation: operation.id } };
+  const create = (): Promise<unknown> =>
+    runChildOperation(operation, {
+      type: 'CreateZone',
+      id: `create-${zone}`,
+      what: `create the temporary ${zone}`,
+      input: { zone, spec, facts, approvedPlan: creation },
+    });
+  return rebuildZone(operation, plan, { bucket: input.bucket, create, isolated: true });
+}
+
+/** Cancels `body` when the drill's time is up. A child operation that is cancelled rolls itself back first. */
+async function withTimeout<T>(
+  { zone, timeoutMs, limitMs = Infinity }: Input,
+  body: () => Promise<T>,
+): Promise<T> {
+  const ms = Math.min(timeoutMs, Math.floor(limitMs / 2));
+  const outer = CancellationScope.current();
+  const scope = new CancellationScope({ cancellable: true, timeout: ms });
+  try {
+    return await scope.run(body);
+  } catch (cause) {
+    const isTimeout = scope.consideredCancelled && !outer.consideredCancelled;
+    if (!isTimeout || !(cause instanceof TemporalFailure)) throw cause;
+    // Without `cause`, because the runtime would report a failure that a cancellation caused as an abort.
+    throw ApplicationFailure.nonRetryable(
+      `The drill of ${zone} did not finish within ${formatDuration(ms)}`,
+      'GaveUp' satisfies FailureType,
+    );
+  }
+}
+
+/**
+ * Destroys the temporary zone if it exists and this drill created it. The manifest decides that, and not the outcome
+ * of CreateZone, which can fail and still leave a zone.
+ *
+ * @param failure the failure that is ending the drill, if any
+ */
+async function destroyTemporaryZone(
+  operation: Operation,
+  zone: string,
+  { bucket }: Input,
+  failure?: TemporalFailure,
+): Promise<void> {
+  try {
+    const options = { ...STATE_WRITE_ACTIVITY_OPTIONS, summary: `checking whether ${zone} exists` };
+    const exists = await CancellationScope.nonCancellable(() =>
+      scheduleReadOnlyActivity['drill.hasZone']({ bucket, zone, operation: operation.id }, options),
+    );
+    if (!exists) return;
+    await runChildOperationNonCancellable(operation, {
+      type: 'DestroyZone',
+      id: `destroy-${zone}`,
+      what: `destroy the temporary ${zone}`,
+      input: { zone, bucket },
+    });
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    operation.commit(`${zone} still exists until you run "zonewright zone destroy ${zone}"`);
+    const before =
+      failure === undefined || isCancellation(failure) ? '' : ` (the drill had failed: ${reasonOf(failure)})`;
+    throw ApplicationFailure.nonRetryable(
+      `Cannot destroy the temporary ${zone}: ${reasonOf(error)}${before}`,
+      'Leftover' satisfies FailureType,
+    );
+  }
+}
