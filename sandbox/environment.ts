@@ -1,6 +1,8 @@
-/** Creates what an account needs before its first zone: the zone store, the parent hosted zone and the worker roles. */
+/** Creates what an account needs before its first zone: the zone store, its KMS key, the parent hosted zone and the worker roles. */
+import { CreateAliasCommand, CreateKeyCommand, KMSClient } from '@aws-sdk/client-kms';
 import { CreateHostedZoneCommand, Route53Client } from '@aws-sdk/client-route-53';
 import { CreateBucketCommand, PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
+import { SECRETS_KMS_KEY_ALIAS } from '../domain/store/keys.ts';
 import type { SandboxState } from './state.ts';
 import { createIamRolesForTemporalWorkers, iamArnParamsForSandbox } from './worker-roles.ts';
 
@@ -11,7 +13,12 @@ export async function createSandboxEnvironment(state: SandboxState): Promise<voi
   const connection = { region, endpoint, credentials: { accessKeyId, secretAccessKey } };
   const s3 = new S3Client({ ...connection, forcePathStyle: true });
   const route53 = new Route53Client(connection);
+  const kms = new KMSClient(connection);
   try {
+    const { KeyMetadata } = await kms.send(new CreateKeyCommand({ Description: 'Seals secrets of zones' }));
+    await kms.send(
+      new CreateAliasCommand({ AliasName: SECRETS_KMS_KEY_ALIAS, TargetKeyId: KeyMetadata?.KeyId }),
+    );
     await s3.send(new CreateBucketCommand({ Bucket: state.bucket }));
     await s3.send(
       new PutBucketVersioningCommand({ Bucket: state.bucket, VersioningConfiguration: VERSIONING }),
@@ -24,6 +31,7 @@ export async function createSandboxEnvironment(state: SandboxState): Promise<voi
     );
     await createIamRolesForTemporalWorkers(connection, iamArnParamsForSandbox(state));
   } finally {
+    kms.destroy();
     s3.destroy();
     route53.destroy();
   }

@@ -270,12 +270,13 @@ interface Alias {
 }
 
 /** The emulator's ciphertext starts with the key id, which has this length. */
-const ID_LENGTH = 36;
+export const KEY_ID_LENGTH = 36;
 
 async function kmsPermissions(
   call: AwsCall,
-  { region, accountId, emulator }: EmulatedAccount,
+  { accountId, emulator, ...account }: EmulatedAccount,
 ): Promise<RequiredPermission[]> {
+  const { region = account.region } = call;
   const action = `kms:${call.action}`;
   const input = JSON.parse(call.body.toString() || '{}') as Input;
   const arn = (path: string): string => `arn:aws:kms:${region}:${accountId}:${path}`;
@@ -283,8 +284,12 @@ async function kmsPermissions(
     const tagging = { action: 'kms:TagResource', resource: arn('key/*') };
     return [{ action, resource: '*' }, ...((input.Tags ?? []).length === 0 ? [] : [tagging])];
   }
-  const { Aliases } = await emulator.kms<{ readonly Aliases: readonly Alias[] }>('ListAliases');
-  const ciphertextKeyId = Buffer.from(input.CiphertextBlob ?? '', 'base64').toString('latin1', 0, ID_LENGTH);
+  const { Aliases } = await emulator.kms<{ readonly Aliases: readonly Alias[] }>('ListAliases', {}, region);
+  const ciphertextKeyId = Buffer.from(input.CiphertextBlob ?? '', 'base64').toString(
+    'latin1',
+    0,
+    KEY_ID_LENGTH,
+  );
   const given = (input.KeyId ?? input.TargetKeyId ?? ciphertextKeyId).replace(
     /^arn:.*?:(?:key\/)?(?=[^:]*$)/,
     '',

@@ -18,6 +18,8 @@ export interface AwsCall {
   readonly id: string;
   /** Signing name: `ec2`, `iam`, `sts`, `route53`, `s3`, `kms` … */
   readonly service: string;
+  /** The region that the request is signed for. Default: the account's. Only KMS and CloudFormation serve others. */
+  readonly region?: string;
   readonly action: string;
   readonly method: string;
   readonly path: string;

@@ -43,7 +43,8 @@ export class Emulator {
     }
     const body = call.params.size > 0 ? call.params.toString() : call.body;
     const query = call.query.size > 0 ? `?${call.query.toString()}` : '';
-    return this.#send(call.service, call.method, `${call.path}${query}`, headers, body);
+    const region = call.service === 'kms' ? call.region : undefined;
+    return this.#send(call.service, call.method, `${call.path}${query}`, headers, body, region);
   }
 
   /** Sends a query protocol request and returns the response fields. @throws {AwsError} the emulator's error */
@@ -69,12 +70,12 @@ export class Emulator {
   }
 
   /** Sends a request to KMS, which uses the JSON protocol. */
-  async kms<T>(action: string, input: object = {}): Promise<T> {
+  async kms<T>(action: string, input: object = {}, region?: string): Promise<T> {
     const headers = {
       'content-type': 'application/x-amz-json-1.1',
       'x-amz-target': `TrentService.${action}`,
     };
-    const { body } = await this.#send('kms', 'POST', '/', headers, JSON.stringify(input));
+    const { body } = await this.#send('kms', 'POST', '/', headers, JSON.stringify(input), region);
     return JSON.parse(String(body)) as T;
   }
 
@@ -95,8 +96,9 @@ export class Emulator {
     path: string,
     headers: Record<string, string>,
     body: string | Buffer,
+    region = this.#region,
   ): Promise<AwsResponse> {
-    const scope = `20260101/${this.#region}/${service}/aws4_request`;
+    const scope = `20260101/${region}/${service}/aws4_request`;
     // The emulator does not verify signatures, but reads the service and region from this header.
     const authorization = `AWS4-HMAC-SHA256 Credential=front/${scope}, SignedHeaders=host, Signature=0`;
     const response = await request(`${this.#url}${path}`, {

@@ -40,7 +40,8 @@ export function parseAwsCall(
     (claim.service === 'route53' ? route53ActionOf(method, state.path) : undefined) ??
     (target || `${method} ${state.path}`);
   const { id, path, query } = state;
-  return { id, service: claim.service, action, method, path, query, headers: request.headers, body, params };
+  const { service, region } = claim;
+  return { id, service, region, action, method, path, query, headers: request.headers, body, params };
 }
 
 export function sendResponse(answer: AwsResponse, call: Pick<AwsCall, 'id'>, response: ServerResponse): void {

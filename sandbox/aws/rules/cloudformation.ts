@@ -36,11 +36,14 @@ interface Stack {
 type Account = Omit<CloudFormationClientConfig, 'endpoint'>;
 
 export function cloudFormationEmulation(account: Account): AwsBehaviorMiddleware {
-  const service = new CloudFormation(account);
+  const regions = new Map<string, CloudFormation>();
   return {
     name: 'cloudformation',
     actions: ['cloudformation:*'],
     async apply(call) {
+      const { region = account.region } = call;
+      const service = regions.get(region) ?? new CloudFormation({ ...account, region });
+      regions.set(region, service);
       const result = await service.answer(call);
       const fields = { [`${call.action}Result`]: result };
       return { status: 200, headers: {}, document: { name: `${call.action}Response`, fields } };

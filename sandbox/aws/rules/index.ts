@@ -14,6 +14,7 @@ import { amiEmulation } from './images.ts';
 import { instanceAttributeEmulation } from './instance-attributes.ts';
 import { instanceProfileEmulation } from './instance-profiles.ts';
 import { instanceStateEmulation } from './instance-states.ts';
+import { kmsKeyStateEmulation } from './kms-keys.ts';
 import { loadBalancerEmulation } from './load-balancers.ts';
 import { natGatewayEmulation } from './nat-gateways.ts';
 import { networkInterfaceEmulation } from './network-interfaces.ts';
@@ -56,4 +57,5 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   vpcEndpointEmulation(world),
   ebsVolumeEmulation(world),
   defaultEbsKeyEmulation(),
+  kmsKeyStateEmulation(world),
 ];

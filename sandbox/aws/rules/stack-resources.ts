@@ -6,7 +6,13 @@ import { randomUUID } from 'node:crypto';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { Route53 } from '@aws-sdk/client-route-53';
-import { S3, type PublicAccessBlockConfiguration, type VersioningConfiguration } from '@aws-sdk/client-s3';
+import {
+  S3,
+  type LifecycleRule,
+  type ObjectLockConfiguration,
+  type PublicAccessBlockConfiguration,
+  type VersioningConfiguration,
+} from '@aws-sdk/client-s3';
 
 export interface CloudFormationClientConfig {
   readonly region: string;
@@ -39,12 +45,37 @@ async function using<C extends { destroy(): void }, T>(
 
 const s3At = (connection: CloudFormationClientConfig): S3 => new S3({ ...connection, forcePathStyle: true });
 
+/** A lifecycle rule in a template, which names some fields differently from S3's API. */
+interface StackLifecycleRule extends Pick<
+  LifecycleRule,
+  'Status' | 'NoncurrentVersionExpiration' | 'AbortIncompleteMultipartUpload'
+> {
+  readonly Id: string;
+  readonly Prefix: string;
+  readonly ExpirationInDays?: number;
+  readonly ExpiredObjectDeleteMarker?: boolean;
+}
+
+const toS3LifecycleRule = ({
+  Id,
+  Prefix,
+  ExpirationInDays,
+  ExpiredObjectDeleteMarker,
+  ...same
+}: StackLifecycleRule): LifecycleRule => ({
+  ...same,
+  ID: Id,
+  Filter: { Prefix },
+  Expiration: { Days: ExpirationInDays, ExpiredObjectDeleteMarker },
+});
+
 export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> = {
   // The sandbox's buckets have the default encryption that the template asks for.
   'AWS::S3::Bucket': (properties, connection) =>
     using(s3At(connection), async (s3) => {
       const Bucket = properties['BucketName'] as string;
-      await s3.createBucket({ Bucket });
+      const ObjectLockEnabledForBucket = properties['ObjectLockEnabled'] as boolean | undefined;
+      await s3.createBucket({ Bucket, ObjectLockEnabledForBucket });
       await s3.putBucketVersioning({
         Bucket,
         VersioningConfiguration: properties['VersioningConfiguration'] as VersioningConfiguration,
@@ -55,6 +86,15 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
           'PublicAccessBlockConfiguration'
         ] as PublicAccessBlockConfiguration,
       });
+      const ObjectLockConfiguration = properties['ObjectLockConfiguration'] as
+        ObjectLockConfiguration | undefined;
+      if (ObjectLockConfiguration) await s3.putObjectLockConfiguration({ Bucket, ObjectLockConfiguration });
+      const lifecycle = properties['LifecycleConfiguration'] as { Rules: StackLifecycleRule[] } | undefined;
+      if (lifecycle)
+        await s3.putBucketLifecycleConfiguration({
+          Bucket,
+          LifecycleConfiguration: { Rules: lifecycle.Rules.map(toS3LifecycleRule) },
+        });
       return { ref: Bucket };
     }),
   'AWS::S3::BucketPolicy': ({ Bucket, PolicyDocument }, connection) =>
@@ -88,14 +128,23 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
       return { ref: Policy?.Arn ?? '' };
     }),
   'AWS::IAM::Role': (
-    { RoleName: name, AssumeRolePolicyDocument: trust, ManagedPolicyArns = [] },
+    { RoleName: name, AssumeRolePolicyDocument: trust, ManagedPolicyArns = [], Policies = [], Path },
     connection,
   ) =>
     using(new IAM(connection), async (iam) => {
       const RoleName = name as string;
-      await iam.createRole({ RoleName, AssumeRolePolicyDocument: JSON.stringify(trust) });
+      await iam.createRole({
+        RoleName,
+        Path: Path as string | undefined,
+        AssumeRolePolicyDocument: JSON.stringify(trust),
+      });
       for (const PolicyArn of ManagedPolicyArns as string[])
         await iam.attachRolePolicy({ RoleName, PolicyArn });
+      for (const { PolicyName, PolicyDocument } of Policies as {
+        PolicyName: string;
+        PolicyDocument: object;
+      }[])
+        await iam.putRolePolicy({ RoleName, PolicyName, PolicyDocument: JSON.stringify(PolicyDocument) });
       return { ref: RoleName };
     }),
   'AWS::IAM::InstanceProfile': ({ InstanceProfileName: name, Roles }, connection) =>

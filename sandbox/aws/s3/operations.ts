@@ -90,16 +90,16 @@ function objectOperation(
   const arn = `arn:aws:s3:::${bucket}/${key}`;
   const verb = VERBS[method] ?? method;
   const version = query.has('versionId') ? 'Version' : '';
+  const lock = lockPermissions(headers, arn);
   for (const [name, noun] of Object.entries(OBJECT_NOUNS)) {
+    // Retention and legal holds have one action for all versions.
+    const action = /Retention|LegalHold/.test(noun) ? noun : noun.replace('Object', `Object${version}`);
     if (query.has(name))
-      return operation(`${verb}${noun}`, bucket, key, [
-        `s3:${verb}${noun.replace('Object', `Object${version}`)}`,
-        arn,
-      ]);
+      return operation(`${verb}${noun}`, bucket, key, [`s3:${verb}${action}`, arn], ...lock);
   }
   const copy = copyPermissions(headers['x-amz-copy-source']);
   const on = (name: string, action: string, ...more: Array<[string, string]>): S3Operation =>
-    operation(name, bucket, key, [action, arn], ...more);
+    operation(name, bucket, key, [action, arn], ...more, ...lock);
   if (query.has('uploadId')) return uploadOperation(method, on, copy);
   if (method === 'POST' && query.has('uploads')) return on('CreateMultipartUpload', 's3:PutObject');
   if (method === 'PUT') return on(copy.length > 0 ? 'CopyObject' : 'PutObject', 's3:PutObject', ...copy);
@@ -117,6 +117,19 @@ function uploadOperation(
   if (method === 'DELETE') return on('AbortMultipartUpload', 's3:AbortMultipartUpload');
   return on('ListParts', 's3:ListMultipartUploadParts');
 }
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock.html#object-lock-permissions */
+const LOCK_HEADERS: Readonly<Record<string, string>> = {
+  'x-amz-object-lock-mode': 's3:PutObjectRetention',
+  'x-amz-object-lock-legal-hold': 's3:PutObjectLegalHold',
+  'x-amz-bypass-governance-retention': 's3:BypassGovernanceRetention',
+};
+
+/** Returns the permissions that a request's Object Lock headers require. */
+const lockPermissions = (headers: IncomingHttpHeaders, arn: string): Array<[string, string]> =>
+  Object.entries(LOCK_HEADERS).flatMap(([header, action]): Array<[string, string]> =>
+    (headers[header] ?? 'false') === 'false' ? [] : [[action, arn]],
+  );
 
 /** Returns the permission to read the source object of a copy, or none if the request is not a copy. */
 function copyPermissions(source: string | string[] | undefined): Array<[string, string]> {

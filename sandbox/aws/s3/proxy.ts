@@ -44,6 +44,7 @@ export async function handleS3Request(
   state.identity = identity;
   if (handleForeignBucket(operation, request, response)) return;
   requireOwner(identity, request);
+  requireRegion(parts.settings, operation, claim);
   const effects = parts.faults.match('s3', operation.name, (name) =>
     name === 'bucket' ? operation.bucket : name === 'key' ? operation.key : (query.get(name) ?? undefined),
   );
@@ -62,6 +63,7 @@ export async function handleS3Request(
       const setting = bucketSettingName(operation.key, query);
       if (setting !== undefined)
         return handleSettingRequest(parts, operation, method, setting, await readMessageBody(request));
+      if (operation.name === 'CreateBucket') return createBucket(parts, operation, request);
       await checkCopy(parts.server, operation, path, request.headers, parts.copyBytes);
       return parts.server.send({ method, path, query, headers: request.headers, body });
     },
@@ -113,6 +115,33 @@ function requireOwner({ arn }: CallerIdentity, { headers }: IncomingMessage): vo
   const expected = headers['x-amz-expected-bucket-owner'];
   if (expected === undefined || expected === arn.split(':')[4]) return;
   throw new AwsError('AccessDenied', 'Access Denied', 403);
+}
+
+/**
+ * Refuses a request to one region for a bucket that was created in another.
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/Redirects.html
+ */
+function requireRegion(settings: BucketSettings, { bucket }: S3Operation, { region }: ParsedSignature): void {
+  if ((settings.regionOf(bucket) ?? region) === region) return;
+  throw new AwsError('PermanentRedirect', 'The bucket must be addressed using its own endpoint.', 301);
+}
+
+/** Creates a bucket in any region. The S3 server has only one, so the proxy keeps the location constraint. */
+async function createBucket(
+  { server, settings }: S3ProxyDependencies,
+  { bucket }: S3Operation,
+  request: IncomingMessage,
+): Promise<IncomingMessage> {
+  const [, region] = /<LocationConstraint>([^<]+)</.exec(String(await readMessageBody(request))) ?? [];
+  const headers = Object.entries(request.headers).filter(([name]) => name.startsWith('x-amz-bucket-'));
+  const created = await server.send({
+    method: 'PUT',
+    path: `/${bucket}`,
+    query: new URLSearchParams(),
+    headers: Object.fromEntries(headers),
+  });
+  if (created.statusCode === 200 && region !== undefined) settings.setRegion(bucket, region);
+  return created;
 }
 
 function verify(
@@ -257,7 +286,9 @@ async function reply(
     parts.settings.removeBucket(operation.bucket);
   await hideMissingObject(parts.access, state.identity, operation, result);
   state.status = result.statusCode ?? 502;
-  response.writeHead(state.status, responseHeaders(result, state.id));
+  const region = operation.name === 'HeadBucket' ? parts.settings.regionOf(operation.bucket) : undefined;
+  const located = region === undefined ? {} : { 'x-amz-bucket-region': region };
+  response.writeHead(state.status, { ...responseHeaders(result, state.id), ...located });
   if (state.status < 400) return pipeline(result, response);
   const errorBody = await readMessageBody(result);
   const code = errorCodeOf(errorBody.toString());

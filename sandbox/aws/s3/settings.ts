@@ -74,6 +74,15 @@ export class BucketSettings {
     return /<KMSMasterKeyID>(arn:[^<]+:key\/[^<]+)</.exec(this.#kept[`${bucket}/encryption`] ?? '')?.[1];
   }
 
+  /** The bucket's region, if it was created with a location constraint. */
+  regionOf(bucket: string): string | undefined {
+    return this.#kept[`${bucket}/region`] ?? undefined;
+  }
+
+  setRegion(bucket: string, region: string): void {
+    this.#keep(`${bucket}/region`, region);
+  }
+
   removeBucket(bucket: string): void {
     for (const name of Object.keys(this.#kept)) if (name.startsWith(`${bucket}/`)) delete this.#kept[name];
     this.#save();
