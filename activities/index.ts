@@ -2,6 +2,7 @@ import type { Client } from '@temporalio/client';
 import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
 import { recoverySetMutations } from './etcd/recovery-set-mutations.ts';
 import { backupKeyMutations } from './pki/backup-key-mutations.ts';
+import { replicaMutations, replicaQueries, type Replica } from './etcd/replica-mutations.ts';
 import { retentionMutations } from './etcd/retention-mutations.ts';
 import { bakeMutations } from './image/bake-mutations.ts';
 import type { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
@@ -160,13 +161,17 @@ export const createTemporalActivities = (
   );
 
 /** Creates the activities for Temporal workers that are allowed to read CA keys. */
-export const createPkiActivities = (clients: WorkerAwsClients, settings: HandlerSettings & StoreSettings) => {
+export const createPkiActivities = (
+  clients: WorkerAwsClients,
+  settings: HandlerSettings & StoreSettings & { readonly replica?: Replica | undefined },
+) => {
   const permits = createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket));
   return {
     ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
     ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
     ...asReadOnlyActivities(keyQueries(clients, settings)),
     ...asReadOnlyActivities(recoveryKeyQueries(clients, settings)),
+    ...guardMutationsWithZoneLock(replicaMutations(clients, settings), permits),
   };
 };
 
@@ -182,6 +187,7 @@ export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof createZoneMutations> &
   ReturnType<typeof etcdReconcileMutations> &
   ReturnType<typeof backupKeyMutations> &
+  ReturnType<typeof replicaMutations> &
   ReturnType<typeof cleanUpMutations> &
   ReturnType<typeof adoptionMutations> &
   ReturnType<typeof scheduleMutations>;
@@ -232,6 +238,7 @@ export const createAwsQueries = (
   ...recoveryQueries(clients),
   ...renderedResourceQueries(clients),
   ...restoreQueries(clients),
+  ...replicaQueries(settings),
   ...planQueries(planStore(clients.s3, settings.bucket)),
   ...servicesRecordQueries(clients),
   ...environmentDnsQueries(clients, settings),

@@ -7,4 +7,6 @@ export interface ActivitySettings extends HandlerSettings, StoreSettings, RoleSe
   /** Timeout of one AWS request in milliseconds, after which its outcome is unknown. */
   readonly requestTimeoutMs: number;
   readonly dns: Dns;
+  /** The name of the replica bucket, if the context has one. */
+  readonly replicaBucket?: string | undefined;
 }

@@ -102,7 +102,7 @@ async function transport({ s3 }: S3, Bucket: string): Promise<InputIssue | undef
 }
 
 /** Maps the 404 that S3 returns for an unset bucket setting to an empty result. */
-async function orUnset<T extends object>(call: Promise<T>): Promise<Partial<T>> {
+export async function orUnset<T extends object>(call: Promise<T>): Promise<Partial<T>> {
   try {
     return await call;
   } catch (error) {

@@ -8,7 +8,8 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
-import { awsConnectionOf } from './roles.ts';
+import { awsConnectionOf, replicaConnectionOf, type Connection } from './roles.ts';
+import type { ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 
 export interface AwsClients {
@@ -24,8 +25,10 @@ const CONNECT_MS = 5_000;
 const REQUEST_MS = 30_000;
 
 /** SDK client settings for a context: region, endpoint, credentials, proxy and timeouts. */
-export function awsClientConfig(context: Pick<ZonewrightContext, 'aws'>, role?: WorkerRole) {
-  const connection = awsConnectionOf(context, role);
+export const awsClientConfig = (context: Pick<ZonewrightContext, 'aws'>, role?: WorkerRole) =>
+  withTimeouts(awsConnectionOf(context, role));
+
+function withTimeouts(connection: Connection) {
   return {
     ...connection,
     requestHandler: {
@@ -43,12 +46,25 @@ export function awsClientConfig(context: Pick<ZonewrightContext, 'aws'>, role?: 
  * @param role assume this Temporal worker's IAM role (default: use the context's own credentials)
  * @throws {ClientError} if AWS is unreachable or rejects the credentials
  */
-export async function withAws<T>(
+export const withAws = <T>(
   context: ZonewrightContext,
   body: (aws: AwsClients) => Promise<T>,
   role?: WorkerRole,
+): Promise<T> => withClients(context, awsClientConfig(context, role), body);
+
+/** Like `withAws`, for the region and account of the context's replica. */
+export const withReplicaAws = <T>(
+  context: ZonewrightContext,
+  replica: ReplicaSettings,
+  body: (aws: AwsClients) => Promise<T>,
+  role?: WorkerRole,
+): Promise<T> => withClients(context, withTimeouts(replicaConnectionOf(context, replica, role)), body);
+
+async function withClients<T>(
+  context: ZonewrightContext,
+  config: ReturnType<typeof withTimeouts>,
+  body: (aws: AwsClients) => Promise<T>,
 ): Promise<T> {
-  const config = awsClientConfig(context, role);
   let ec2: EC2Client | undefined;
   let iam: IAMClient | undefined;
   let kms: KMSClient | undefined;
@@ -71,7 +87,7 @@ export async function withAws<T>(
       },
     });
   } catch (error) {
-    throw asClientError(context, error);
+    throw asClientError({ ...context, aws: { ...context.aws, region: config.region } }, error);
   } finally {
     for (const client of [ec2, iam, kms, ...Object.values(clients)]) client?.destroy();
   }

@@ -6,11 +6,11 @@ import {
   type STSClientConfig,
 } from '@aws-sdk/client-sts';
 import { isSessionOfRole } from '../domain/aws/account-names.ts';
-import type { ContextFile } from '../domain/context.ts';
+import type { ContextFile, ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 import { awsProxySettings, type AwsProxySettings } from './proxy.ts';
 
-interface Connection extends AwsProxySettings {
+export interface Connection extends AwsProxySettings {
   readonly region: string;
   readonly endpoint?: string;
   readonly profile?: string;
@@ -23,6 +23,16 @@ export function awsConnectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: Worker
   const RoleArn = role && roles?.[role];
   const connection = { ...own, ...awsProxySettings() };
   return RoleArn === undefined ? connection : { ...connection, credentials: () => assumeRole(own, RoleArn) };
+}
+
+/** Connection settings for the replica's region. If the replica has a role, the caller or the worker's role assumes it. */
+export function replicaConnectionOf(
+  context: Pick<ContextFile, 'aws'>,
+  { region, role: RoleArn }: ReplicaSettings,
+  role?: WorkerRole,
+): Connection {
+  const own = { ...awsConnectionOf(context, role), region };
+  return RoleArn === undefined ? own : { ...own, credentials: () => assumeRole(own, RoleArn) };
 }
 
 async function assumeRole(own: Connection, RoleArn: string) {

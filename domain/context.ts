@@ -4,6 +4,7 @@ import { accessUsersSchema } from './access.ts';
 import { deprecatedTemporalKeys } from './deprecated-keys.ts';
 import { REGION_PATTERN } from './aws/partitions.ts';
 import { WORKER_ROLES } from './aws/worker-roles.ts';
+import { SECRETS_KMS_KEY_ALIAS } from './store/keys.ts';
 import { MAX_ZONES } from './zone/layout/addresses.ts';
 import { domainName, patternSchema } from './zone/spec/fields.ts';
 import { zoneNumber } from './zone/spec/zone-names.ts';
@@ -27,6 +28,65 @@ const bucket = patternSchema(
 /** Matches a loopback address with a port. */
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const file = z.string().min(1, 'path of a PEM file');
+
+const days = z.number().int().min(1).max(3_650);
+
+const replicaSchema = z
+  .strictObject({
+    bucket: bucket.meta({ description: 'The name of the replica bucket, without "s3://".' }),
+    region: z
+      .string()
+      .regex(REGION_PATTERN, 'an AWS region, e.g. "eu-west-1"')
+      .meta({ description: 'The AWS region of the replica bucket and its KMS key.' }),
+    kmsKey: z
+      .string()
+      .regex(
+        /^(alias\/(?!aws\/)[\w/-]+|arn:[\w-]+:kms:[\w-]+:\d{12}:key\/[\w-]+)$/,
+        'an alias such as "alias/zonewright-replica", or the ARN of a KMS key',
+      )
+      .meta({
+        description:
+          'The KMS key that encrypts the keys and secrets in the copies: an alias such as "alias/zonewright-replica", or a key ARN.',
+      }),
+    role: z
+      .string()
+      .regex(/^arn:[\w-]+:iam::\d{12}:role\/\S+$/, 'the ARN of a role')
+      .exactOptional()
+      .meta({
+        description:
+          'The ARN of the IAM role to assume for a replica in another account. Default: the replica is in the same account.',
+      }),
+    objectLock: z
+      .strictObject({
+        mode: z.enum(['governance', 'compliance']).meta({
+          description:
+            'With "governance", an administrator can still delete a locked copy. With "compliance", not even the root user can.',
+        }),
+        days: days.meta({ description: 'The number of days for which each copy is locked.' }),
+      })
+      .exactOptional()
+      .meta({ description: 'Protect the copies with S3 Object Lock. Default: no lock.' }),
+    keepDays: days.exactOptional().meta({
+      description:
+        'The number of days after which the lifecycle rule of the bucket deletes a copy. Default: 14, or "objectLock.days" if that is more.',
+    }),
+  })
+  .superRefine(({ region, kmsKey, objectLock, keepDays }, context) => {
+    const expected = (key: string, message: string) =>
+      context.addIssue({ code: 'custom', path: [key], message });
+    if (kmsKey === SECRETS_KMS_KEY_ALIAS)
+      expected(
+        'kmsKey',
+        'a key of its own, such as "alias/zonewright-replica": this alias is the key of a zone store',
+      );
+    if (kmsKey.startsWith('arn:') && kmsKey.split(':')[3] !== region)
+      expected('kmsKey', `a key in the replica's region, "${region}"`);
+    if (objectLock !== undefined && keepDays !== undefined && keepDays < objectLock.days)
+      expected('keepDays', `at least ${objectLock.days}, because a locked copy cannot be deleted`);
+  });
+
+/** The settings of the bucket that holds a second copy of each proven backup. */
+export type ReplicaSettings = z.output<typeof replicaSchema>;
 
 export const contextSchema = z.strictObject({
   temporal: z
@@ -135,7 +195,17 @@ export const contextSchema = z.strictObject({
     })
     .meta({ description: 'How to connect to AWS.' }),
   store: z
-    .strictObject({ bucket: bucket.meta({ description: 'The name of the S3 bucket, without "s3://".' }) })
+    .strictObject({
+      bucket: bucket.meta({ description: 'The name of the S3 bucket, without "s3://".' }),
+      replica: replicaSchema.exactOptional().meta({
+        description:
+          'A second bucket with its own KMS key, to which each proven backup is copied. "zonewright aws setup --replica" creates both. Default: no copies.',
+      }),
+    })
+    .refine((store) => store.bucket !== store.replica?.bucket, {
+      path: ['replica', 'bucket'],
+      error: 'a bucket other than "store.bucket"',
+    })
     .meta({
       description:
         'The zone store: the S3 bucket that holds zone manifests, certificates, secrets, backups and operation records.',

@@ -11,7 +11,7 @@ import { lockRequestMutations } from '../activities/lock/lock-request-mutations.
 import { lockManagerMutations } from '../activities/lock/lock-mutations.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
-import { awsConnectionOf } from '../connections/roles.ts';
+import { awsConnectionOf, replicaConnectionOf } from '../connections/roles.ts';
 import {
   temporalConnectionOptions,
   connectTemporal,
@@ -75,9 +75,10 @@ const clientsOf = (
   context: ZonewrightContext,
   host: Exclude<WorkerTaskQueueKind, 'workflows'>,
   listeners: readonly RequestListener[] = [],
+  connection = awsConnectionOf(context, host),
 ): WorkerAwsClients =>
   createAwsClients({
-    ...awsConnectionOf(context, host),
+    ...connection,
     requestTimeoutMs: workerSettings.requestTimeoutMs,
     listeners: [createAwsRequestMetricsListener(Runtime.instance().metricMeter), ...listeners],
   });
@@ -93,8 +94,16 @@ async function activitiesOf(
   const quietMs =
     FENCE_CHECK_TTL_MS + Math.max(workerSettings.longestRequestMs, workerSettings.requestTimeoutMs);
   const stored = { ...workerSettings, quietMs, bucket: store.bucket };
-  if (host === 'pki')
-    return { ...createPkiActivities(clients, stored), ...accessMutations(clients, { ...stored, people }) };
+  if (host === 'pki') {
+    const replica = store.replica && {
+      ...store.replica,
+      ...clientsOf(context, host, listeners, replicaConnectionOf(context, store.replica, host)),
+    };
+    return {
+      ...createPkiActivities(clients, { ...stored, replica }),
+      ...accessMutations(clients, { ...stored, people }),
+    };
+  }
   const temporal = await connectTemporal(context);
   if (host === 'keeper')
     return {
@@ -106,6 +115,7 @@ async function activitiesOf(
       ...stored,
       permissionsBoundary: aws.permissionsBoundary,
       dns: new DnsLookup(dns),
+      replicaBucket: store.replica?.bucket,
     }),
     ...createTemporalActivities(clients, temporal, stored),
   };

@@ -20,7 +20,7 @@ import {
   listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
-import { encryptWithKmsDataKey } from '../cloud/store/sealing.ts';
+import { encryptWithKmsDataKey, sealCreatingFirstKey } from '../cloud/store/sealing.ts';
 import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { createSelfSignedCa } from './authority.ts';
@@ -62,9 +62,10 @@ export const authorityHandler = (
     const { commonName, organization, lifetimeDays } = profileOf(plan);
     const pair = await createSelfSignedCa({ commonName, organization }, lifetimeDays);
     const name = caObjectNames(plan).sealedKey;
+    const seal = () => encryptWithKmsDataKey(kms, pair.keyPem, encryptionContextOf(name), signal);
     const content = {
       certificate: pair.certificatePem,
-      key: await encryptWithKmsDataKey(kms, pair.keyPem, encryptionContextOf(name), signal),
+      key: await sealCreatingFirstKey({ s3, kms }, plan.bucket, seal, signal),
     };
     await putObject(
       s3,

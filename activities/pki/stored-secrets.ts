@@ -1,4 +1,3 @@
-import { DecryptCommand } from '@aws-sdk/client-kms';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import {
   secretKey,
@@ -8,6 +7,7 @@ import {
 import type { Secret, SecretValues } from '../../domain/services/spec/secrets.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject } from '../cloud/store/objects.ts';
+import { decryptWithKms } from '../cloud/store/sealing.ts';
 
 /** Reads and decrypts a secret that a user has set. Returns the latest version unless one is specified. */
 export async function readStoredSecret(
@@ -21,10 +21,6 @@ export async function readStoredSecret(
   const stored = found && parseStoredJsonText(storedSecretSchema, found.text, `secret "${object.key}"`);
   const value = stored?.values.findLast(({ version }) => wanted === undefined || version === wanted);
   if (value === undefined) return undefined;
-  const command = new DecryptCommand({
-    CiphertextBlob: Buffer.from(value.sealed, 'base64'),
-    EncryptionContext: { place: secretEncryptionContext(bucket, name) },
-  });
-  const { Plaintext = new Uint8Array() } = await kms.send(command, { abortSignal: signal });
-  return { name, version: value.version, value: Buffer.from(Plaintext).toString('utf8') };
+  const plaintext = await decryptWithKms(kms, value.sealed, secretEncryptionContext(bucket, name), signal);
+  return { name, version: value.version, value: plaintext.toString('utf8') };
 }

@@ -18,6 +18,7 @@ import {
   temporalWorkerPrincipalArns,
   type DoctorContext,
 } from './permissions.ts';
+import { findReplicaIssues, findSealingKeyIssues } from './replica.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
@@ -86,6 +87,9 @@ export async function runDoctorChecks(
 
 function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: string | undefined): Check[] {
   const { aws, context, caller } = examiner;
+  const settings = context.store.replica;
+  const replica: Check[] =
+    settings === undefined ? [] : [['replica', (skip) => findReplicaIssues(examiner, settings, skip)]];
   const zone: Check[] =
     file === undefined ? [] : [[file, () => validateZoneFile(context, aws, file).then(noIssues)]];
   return [
@@ -94,6 +98,7 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
       (skip) => findMissingTemporalWorkerPermissions(examiner, role, skip),
     ]),
     ['store', () => checkStore(examiner, roles)],
+    ...replica,
     ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
     ['availability zones', () => listAvailabilityZones(aws).then(noIssues)],
     ['delegation', () => dnsDelegationIssues(aws, context)],
@@ -114,12 +119,12 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
  * Checks the zone store. On a Temporal worker's machine, retries with the worker's IAM role: the machine's own
  * credentials might only allow assuming that role, and S3 then responds as if another account owned the bucket.
  */
-async function checkStore(
-  { aws, context, caller, onWorker }: DoctorContext,
-  [role]: readonly WorkerRole[],
-): Promise<InputIssue[]> {
+async function checkStore(doctor: DoctorContext, [role]: readonly WorkerRole[]): Promise<InputIssue[]> {
+  const { aws, context, caller, onWorker } = doctor;
   const issues = await zoneStoreIssues(aws, context, caller.accountId);
-  if (!onWorker || !issues.some(({ path }) => path === 'store.bucket')) return issues;
+  if (!issues.some(({ path }) => path === 'store.bucket'))
+    return [...issues, ...(await findSealingKeyIssues(doctor))];
+  if (!onWorker) return issues;
   return withAws(context, (asRole) => zoneStoreIssues(asRole, context, caller.accountId), role);
 }
 

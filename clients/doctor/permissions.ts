@@ -33,7 +33,7 @@ export async function findMissingTemporalWorkerPermissions(
   skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const { aws, context, caller, onWorker } = doctor;
-  const place = { region: context.aws.region, accountId: caller.accountId, bucket: context.store.bucket };
+  const place = { region: context.aws.region, accountId: caller.accountId, ...context.store };
   const statements = workerPolicy(host, place).Statement;
   const named = context.aws.roles?.[host];
   const canAssume = named === undefined || (await mayAssume(context, host));

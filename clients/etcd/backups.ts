@@ -43,20 +43,24 @@ export const LATEST_BACKUP_ALIAS = 'latest';
 /**
  * Selects a backup by its name, by a unique substring of its name, or as `latest`.
  *
- * @param wanted `isFit` selects the candidates for `latest`; `what` describes them in the error
+ * @param wanted `isFit` selects the candidates for `latest`; `what` describes them in the error; `listedBy` is the
+ *   command that lists them, if they are not in the zone store
  * @throws {ClientError} if no backup or more than one matches
  */
-export function chooseBackup(
-  backups: readonly Backup[],
+export function chooseBackup<B extends Pick<Backup, 'backup'>>(
+  backups: readonly B[],
   name: string,
   zone: string,
-  wanted: { readonly isFit: (backup: Backup) => boolean; readonly what: string },
-): Backup {
+  wanted: { readonly isFit: (backup: B) => boolean; readonly what: string; readonly listedBy?: string },
+): B {
+  const { listedBy } = wanted;
   if (name === LATEST_BACKUP_ALIAS) {
     const latest = backups.find(wanted.isFit);
     if (latest) return latest;
     throw new ClientError(EXIT.usage, `Cannot find a ${wanted.what} of zone "${zone}"`, {
-      expectation: `an existing backup; create one with "zonewright etcd backup ${zone}"`,
+      expectation: listedBy
+        ? `one that "${listedBy}" shows`
+        : `an existing backup; create one with "zonewright etcd backup ${zone}"`,
     });
   }
   const exact = backups.find(({ backup }) => backup === name);
@@ -65,6 +69,6 @@ export function chooseBackup(
   if (found && matching.length === 1) return found;
   const problem = found ? `${matching.length} backups match` : 'no backup has this name';
   throw new ClientError(EXIT.usage, `Cannot tell which backup of zone "${zone}" is "${name}": ${problem}`, {
-    expectation: `"${LATEST_BACKUP_ALIAS}" or a name that "zonewright etcd backups ${zone}" shows`,
+    expectation: `"${LATEST_BACKUP_ALIAS}" or a name that "${listedBy ?? `zonewright etcd backups ${zone}`}" shows`,
   });
 }

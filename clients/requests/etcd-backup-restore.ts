@@ -82,6 +82,7 @@ function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
     ...(notCompared === '' ? [] : [`not compared: ${notCompared}`]),
     ...(secretNotRead === undefined ? [] : [`no Secret was read: ${secretNotRead}`]),
     ...missingFromRecoverySet.map((key) => `warning: the recovery set lacks "${key}"`),
+    ...(result.replica === undefined ? [] : [`copied to the replica "${result.replica}"`]),
     ...removed.map((one) => `removed ${one}`),
     ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),
   ].join('\n');

@@ -15,10 +15,15 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { getCallerIdentity } from '../account.ts';
 import { findHostedZoneId } from '../delegation.ts';
+import { hasSealedData } from '../secrets/sealing.ts';
 import { createChangeSet, waitForStableStack, type ChangeSet } from './change-set.ts';
 
 export interface AccountSetup {
+  /** The name of the CloudFormation stack. */
+  readonly stack: string;
   readonly accountId: string;
+  /** What the user must know before approving the changes. */
+  readonly warnings: readonly string[];
   readonly template: StackTemplate;
   /** Resources that already exist outside the stack. */
   readonly present: readonly RetainedResource[];
@@ -60,12 +65,33 @@ export async function planAccountSetup(
     const expected = `"${other}", which account ${accountId} is set up for; another environment needs its own account`;
     throw new InvalidInput(`context "${context.name}"`, [{ path: 'store.bucket', value: bucket, expected }]);
   }
-  const own = stack === undefined ? [] : await stackResourceIds(cloudFormation);
+  const own = stack === undefined ? [] : await stackResourceIds(cloudFormation, STACK_NAME);
   const found = await presentIn(aws, storeExists, domain);
   const present = found.filter((one) => !own.includes(one));
-  const template = accountStackTemplate({ region: context.aws.region, accountId, bucket, domain, present });
-  return { accountId, template, present };
+  // CloudFormation does not notice that a resource was deleted, and creates it again only after it has left the stack.
+  const lost = (other === bucket ? RECREATED : (['SealingKey'] as const)).filter(
+    (one) => own.includes(one) && !found.includes(one),
+  );
+  const template = accountStackTemplate({
+    ...context.store,
+    region: context.aws.region,
+    accountId,
+    domain,
+    present: [...present, ...lost],
+  });
+  const warnings = lost.map(
+    (one) =>
+      `The ${one === 'Store' ? `bucket "${bucket}"` : `KMS key "${SECRETS_KMS_KEY_ALIAS}"`} no longer exists. This run removes it from the stack; run "zonewright aws setup" again to create a new one.`,
+  );
+  if (storeExists && !found.includes('SealingKey') && (await hasSealedData(aws, bucket)))
+    warnings.push(REPLACED_KEY_WARNING);
+  return { stack: STACK_NAME, accountId, template, present, warnings };
 }
+
+/** The resources that `aws setup` creates again if they were lost. */
+const RECREATED = ['Store', 'SealingKey'] as const;
+
+const REPLACED_KEY_WARNING = `Warning: the zone store holds keys and secrets that were encrypted with the missing KMS key "${SECRETS_KMS_KEY_ALIAS}", and a new key cannot open them. If the old key still exists, point the alias at it instead. Otherwise continue, then run "zonewright etcd import ZONE latest --zone-state" for each zone.`;
 
 /**
  * Creates the CloudFormation change set for the account setup, without executing it.
@@ -74,18 +100,20 @@ export async function planAccountSetup(
  */
 export const createSetupChangeSet = (
   aws: CloudFormationClient,
-  { template }: AccountSetup,
+  { stack, template }: AccountSetup,
   trusted: readonly string[] | undefined,
 ): Promise<ChangeSet> =>
-  createChangeSet(aws, STACK_NAME, {
+  createChangeSet(aws, stack, {
     template,
-    parameters: { [TRUSTED_ARNS_PARAMETER]: trusted?.join(',') },
+    parameters:
+      TRUSTED_ARNS_PARAMETER in template.Parameters ? { [TRUSTED_ARNS_PARAMETER]: trusted?.join(',') } : {},
   });
 
-async function stackResourceIds(aws: CloudFormationClient): Promise<(string | undefined)[]> {
-  const { StackResources = [] } = await aws.send(
-    new DescribeStackResourcesCommand({ StackName: STACK_NAME }),
-  );
+export async function stackResourceIds(
+  aws: CloudFormationClient,
+  StackName: string,
+): Promise<(string | undefined)[]> {
+  const { StackResources = [] } = await aws.send(new DescribeStackResourcesCommand({ StackName }));
   return StackResources.map(({ LogicalResourceId }) => LogicalResourceId);
 }
 
@@ -101,7 +129,7 @@ async function presentIn(aws: AwsClients, storeExists: boolean, domain: string):
   return found.flat() as RetainedResource[];
 }
 
-async function exists(request: Promise<unknown>): Promise<boolean> {
+export async function exists(request: Promise<unknown>): Promise<boolean> {
   try {
     await request;
     return true;
@@ -125,7 +153,7 @@ async function hasStore(aws: AwsClients, context: ZonewrightContext, accountId: 
 
 const BUCKET_STATUSES = { 301: 'other region', 403: 'forbidden', 404: 'missing' } as const;
 
-async function bucketStatus(
+export async function bucketStatus(
   { s3 }: AwsClients,
   Bucket: string,
   ExpectedBucketOwner: string,

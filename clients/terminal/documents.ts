@@ -25,6 +25,8 @@ import type { DelegationSet, DelegationStatus } from '../../domain/zone/dns/dele
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import type { DoctorReport } from '../doctor/doctor.ts';
 import type { DrillSummary } from '../etcd/drills.ts';
+import type { ImportedBackup } from '../etcd/import.ts';
+import type { ListedCopy, ReplicaCoverage } from '../etcd/replica.ts';
 import type { BakedImage } from '../images/catalog.ts';
 import type { Notification } from '../notify/notification.ts';
 import type { OperationStatusWithSource } from '../operations/explain.ts';
@@ -155,7 +157,17 @@ export interface Documents {
     /** The latest recovery drill and, if that did not pass, the latest one that did. */
     readonly drills: readonly DrillSummary[];
     readonly backups: readonly Backup[];
+    /** Present if the context has a replica. */
+    readonly replica?: ReplicaCoverage;
   };
+  /** `etcd backups --replica`: the copies of the zone's backups in the replica, newest first. */
+  'replica-backups/1': {
+    readonly zone: string;
+    readonly bucket: string;
+    readonly copies: readonly ListedCopy[];
+  };
+  /** `etcd import`: the imported backup, and the documents that were put back. */
+  'imported-backup/1': ImportedBackup;
   /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */
   'pinned-backup/1': { readonly zone: string; readonly backup: string; readonly pinned: boolean };
 

@@ -34,7 +34,7 @@ export interface StackTemplate {
   readonly AWSTemplateFormatVersion: '2010-09-09';
   readonly Description: string;
   readonly Parameters: object;
-  readonly Conditions: object;
+  readonly Conditions?: object;
   readonly Resources: Readonly<Record<string, StackResource>>;
   readonly Outputs: Readonly<Record<string, { readonly Value: unknown }>>;
 }
@@ -43,7 +43,11 @@ export interface StackTemplate {
 export const TRUSTED_ARNS_PARAMETER = 'Trusted';
 
 export function accountStackTemplate(spec: AccountSpec): StackTemplate {
-  const parts = { Store: store(spec), SealingKey: sealingKey(), Domain: hostedZone(spec) };
+  const parts = {
+    Store: bucketResources(spec),
+    SealingKey: keyResources(SECRETS_KMS_KEY_ALIAS, 'Seals secrets of zones'),
+    Domain: hostedZone(spec),
+  };
   const retained = RETAINED_RESOURCES.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
   return {
     AWSTemplateFormatVersion: '2010-09-09',
@@ -72,9 +76,14 @@ export function accountStackTemplate(spec: AccountSpec): StackTemplate {
 }
 
 /** Retains a resource, except when the stack's first creation is rolled back. */
-const RETAIN = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
+export const RETAIN = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
 
-const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> => {
+/** Resources for a private, versioned, encrypted bucket that accepts only TLS, with further properties and statements. */
+export const bucketResources = (
+  { bucket, region }: Pick<AccountSpec, 'bucket' | 'region'>,
+  properties: object = {},
+  statements: readonly object[] = [],
+): Record<string, StackResource> => {
   const arn = `arn:${partitionOf(region)}:s3:::${bucket}`;
   return {
     Store: {
@@ -94,6 +103,7 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
             { ServerSideEncryptionByDefault: { SSEAlgorithm: 'AES256' }, BucketKeyEnabled: true },
           ],
         },
+        ...properties,
       },
     },
     StorePolicy: {
@@ -111,6 +121,7 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
               Resource: [arn, `${arn}/*`],
               Condition: { Bool: { 'aws:SecureTransport': 'false' } },
             },
+            ...statements,
           ],
         },
       },
@@ -118,16 +129,16 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
   };
 };
 
-const sealingKey = (): Record<string, StackResource> => ({
+export const keyResources = (AliasName: string, Description: string): Record<string, StackResource> => ({
   SealingKey: {
     Type: 'AWS::KMS::Key',
     ...RETAIN,
-    Properties: { Description: 'Seals secrets of zones', EnableKeyRotation: true },
+    Properties: { Description, EnableKeyRotation: true },
   },
   SealingKeyAlias: {
     Type: 'AWS::KMS::Alias',
     ...RETAIN,
-    Properties: { AliasName: SECRETS_KMS_KEY_ALIAS, TargetKeyId: { Ref: 'SealingKey' } },
+    Properties: { AliasName, TargetKeyId: { Ref: 'SealingKey' } },
   },
 });
 

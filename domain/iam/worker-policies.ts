@@ -6,11 +6,13 @@ import { permissionsBoundaryArn } from '../aws/account-names.ts';
 import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { TAG_RESTRICTED_ACTIONS, type IamPolicyName } from '../aws/worker-roles.ts';
+import type { ReplicaSettings } from '../context.ts';
 import { kinds, PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../resources/index.ts';
 import { BALANCER_PREFIX } from '../resources/load-balancer.ts';
 import { SECRETS_KMS_KEY_ALIAS, storeKmsPolicyStatement } from '../store/keys.ts';
 import { ebsKmsPolicyStatement } from '../aws/volume-keys.ts';
 import { CLOUD_ROLES, controllerPolicyStatements } from '../zone/spec/cloud-roles.ts';
+import { replicaWorkerStatements } from './replica-policies.ts';
 
 export interface PolicyStatement extends PolicyResourceScope {
   readonly Effect: 'Allow' | 'Deny';
@@ -43,6 +45,7 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
         ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
         : []),
       ...(host === 'aws' ? [tagsAtCreation(place), ebsKmsPolicyStatement(place)] : []),
+      ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place.accountId) : []),
     ],
   };
 }
@@ -110,7 +113,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
     'iam:UntagInstanceProfile',
     'elasticloadbalancing:RemoveTags',
   ],
-  pki: ['s3:ListBucket'],
+  pki: ['s3:ListBucket', 's3:GetObjectVersion'],
   keeper: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucket'],
   'zone-proxy': ['s3:GetObject', 's3:ListBucket'],
   zone: [
@@ -132,6 +135,7 @@ export interface PolicyAccountContext {
   readonly region: string;
   readonly accountId: string;
   readonly bucket: string;
+  readonly replica?: ReplicaSettings | undefined;
 }
 
 export interface PolicyResourceScope {

@@ -56,6 +56,16 @@ export function ownerTags(owner: Owner, attempt: number): Record<string, string>
   return tags;
 }
 
+/**
+ * Encodes owner tags as object metadata (ASCII only), which S3 writes with the object instead of in a second request.
+ */
+export const tagsToMetadata = (tags: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(tags)
+      .filter(([key]) => key.startsWith(TAG_PREFIX))
+      .map(([key, value]) => [key.replace(':', '-'), encodeURIComponent(value)]),
+  );
+
 export const tagsMatchOwner = (owner: Owner, tags: Readonly<Record<string, string>>): boolean =>
   tags[`${TAG_PREFIX}operation`] === owner.operation &&
   tags[`${TAG_PREFIX}step`] === owner.step &&

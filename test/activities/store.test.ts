@@ -11,7 +11,7 @@ import { bakeMutations } from '../../activities/image/bake-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
-import { encryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
+import { encryptWithKmsDataKey, sealCreatingFirstKey } from '../../activities/cloud/store/sealing.ts';
 import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
@@ -74,7 +74,14 @@ suite('resource handlers for the zone store', () => {
     };
     const workers = [cloud.clients.kms, createAwsClients(settings).kms];
     const asked = workers.flatMap((kms) =>
-      AUTHORITY_IDS.map((id) => encryptWithKmsDataKey(kms, 'a key', id, signal)),
+      AUTHORITY_IDS.map((id) =>
+        sealCreatingFirstKey(
+          { s3: cloud.clients.s3, kms },
+          bucket,
+          () => encryptWithKmsDataKey(kms, 'a key', id, signal),
+          signal,
+        ),
+      ),
     );
     await Promise.all(asked);
     assert.ok((await callsOf('CreateKey')) <= workers.length);

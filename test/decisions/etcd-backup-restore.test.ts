@@ -14,6 +14,7 @@ const IN_PART: Partial<ProofRecord> = {
   checks: [{ check: 'nonce', outcome: 'not compared', text: 'NOSPACE on member 1' }],
 };
 const BACKUP = 'folder';
+const REPLICA = { 'backup.replica': { bucket: 'copies' } };
 const world = activeZone();
 
 decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
@@ -151,6 +152,39 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
       assert.ok(!cloud.calls.includes('backup.retain'));
       assert.match(JSON.stringify(cloud.world.records), /beyond 52 weeks/);
     },
+  },
+  {
+    when: 'the context has a replica',
+    answers: REPLICA,
+    then: 'done',
+    left: [BACKUP],
+    check: async (run) => {
+      assert.ok(run.cloud.changes.includes('backup.replicate'));
+      assert.partialDeepStrictEqual((await run.end()).result, { replica: 'copies' });
+    },
+  },
+  {
+    when: 'the replica refuses the copy',
+    answers: { ...REPLICA, 'backup.replicate': fails('CloudRefused') },
+    then: 'CloudRefused',
+    message: /is kept, but was not copied to the replica "copies"/,
+    left: [BACKUP],
+    check: ({ cloud }) => assert.ok(cloud.calls.includes('backup.retain')),
+  },
+  {
+    when: 'the copy of a scheduled backup does not finish in time',
+    input: { actor: 'schedule:nightly' },
+    answers: { ...REPLICA, 'backup.replicate': fails('NotYet') },
+    then: 'GaveUp',
+    message: /was not copied/,
+    left: [BACKUP],
+  },
+  {
+    when: 'it is aborted during the copy',
+    answers: REPLICA,
+    aborted: 'backup.replicate',
+    then: 'Aborted',
+    left: [BACKUP],
   },
   { when: 'it is aborted while the snapshot is streamed', aborted: 'etcd.snapshot', then: 'Aborted' },
   { when: 'it is cancelled during the proof', cancelled: 'etcd.prove', then: 'Aborted' },

@@ -15,6 +15,12 @@ decisionTable({ type: 'ProveBackup', world, input }, [
     changes: ['backup.deliverKey', 'etcd.prove', 'backup.proven'],
   },
   {
+    when: 'the context has a replica',
+    answers: { 'backup.replica': { bucket: 'copies' } },
+    then: 'done',
+    changes: ['backup.deliverKey', 'etcd.prove', 'backup.proven', 'backup.replicate'],
+  },
+  {
     when: 'the backup has a canary but no recovery set',
     answers: {
       'backup.deliverKey': { keyId: undefined, serviceCidr: undefined },

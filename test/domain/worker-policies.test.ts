@@ -14,6 +14,7 @@ import { evaluatePolicies } from '../../sandbox/aws/iam/policy.ts';
 import { planOf, zoneFacts } from './zone-fixtures.ts';
 
 const place = { region: 'us-east-1', accountId: '123456789012', bucket: zoneFacts().bucket };
+const replica = { bucket: 'copies', region: 'eu-west-1', kmsKey: 'alias/zonewright-replica' };
 
 /**
  * The size limit of a managed policy, excluding white space:
@@ -64,7 +65,7 @@ suite(
   () => {
     for (const host of IAM_POLICY_NAMES)
       test(host, () => {
-        const policy = workerPolicy(host, place);
+        const policy = workerPolicy(host, { ...place, replica });
         assert.ok(JSON.stringify(policy).length <= MAX_POLICY_LENGTH);
         assert.deepEqual(policy.Statement.flatMap(faultsOf), []);
       });
@@ -146,11 +147,14 @@ const ACTIONS: Readonly<Record<string, string>> = {
   ListMultipartUploads: 'ListBucketMultipartUploads',
   CopyObject: 'PutObject',
   DeleteObjects: 'DeleteObject',
+  GetObjectLockConfiguration: 'GetBucketObjectLockConfiguration',
 };
 
 test("every AWS call of the activities is allowed by some host's policy", () => {
   const allowed = new Set(
-    IAM_POLICY_NAMES.flatMap((host) => workerPolicy(host, place).Statement.flatMap(({ Action }) => Action)),
+    IAM_POLICY_NAMES.flatMap((host) =>
+      workerPolicy(host, { ...place, replica }).Statement.flatMap(({ Action }) => Action),
+    ),
   );
   const root = join(import.meta.dirname, '../..');
   const imports =

@@ -6,6 +6,7 @@
  * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept. If the proof cannot run, the
  *    operation fails, but keeps the backup as unproven.
  * 4. Delete the backups that the retention rules no longer keep. No undo; a failure is only reported.
+ * 5. Copy the backup to the replica, if there is one. No undo; a failure fails the operation, but keeps the backup.
  */
 import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import {
@@ -28,6 +29,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { defragmentEtcdWhenDue } from './defragment-when-due.ts';
+import { copyBackupToReplica } from './replicate.ts';
 
 export interface EtcdBackupResult {
   readonly backup: string;
@@ -42,6 +44,8 @@ export interface EtcdBackupResult {
   /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
   readonly removed: readonly string[];
   readonly notRemoved?: string;
+  /** The replica bucket that the backup was copied to. Absent if the context has none. */
+  readonly replica?: string;
 }
 
 export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
@@ -52,9 +56,10 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const { snapshot, missing } = await takeBackup(operation, origin, bucket, limitMs / 2);
     const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot);
     exemptBackupFromRollback(operation);
-    // The backup is proven and kept. Copy it to the replica here, before retention deletes older ones.
     const retained = await applyRetention(operation, input);
     await defragmentEtcdWhenDue(input);
+    // The copy comes last, so that a broken replica does not stop retention and defragmentation.
+    const copied = await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,
@@ -64,6 +69,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       ...(missing.length === 0 ? {} : { missingFromRecoverySet: missing }),
       snapshot: { key, versionId, bytes, sha256, keys, lastRevision },
       ...retained,
+      ...copied,
     };
   });
 

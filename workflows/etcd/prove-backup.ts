@@ -3,11 +3,13 @@
  *
  * 1. Check that the backup has a snapshot.
  * 2. Restore it into a scratch etcd, compare, and record the result. There is nothing to undo.
+ * 3. Copy it to the replica, if there is one and it has no copy yet.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
 import { verifyBackupByRestoring } from './proof.ts';
+import { copyBackupToReplica } from './replicate.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
@@ -22,9 +24,11 @@ export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
         'Conflict',
       );
     }
-    return operation.asStep(
+    const proof = await operation.asStep(
       'proof',
       () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
       `restoring ${backup} into a scratch etcd`,
     );
+    await copyBackupToReplica(operation, { zone, backup }, limitMs);
+    return proof;
   });

@@ -17,6 +17,7 @@ import { withTaskQueue } from './queues.ts';
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
 const MUTATING_WAITS = [
   'backup.deliverKey',
+  'backup.replicate',
   'cluster.released',
   'etcd.defragment',
   'etcd.health',
@@ -35,6 +36,7 @@ const MUTATING_WAITS = [
 /** Activities that open sealed keys, and so run on the `pki` task queue. */
 const PKI_ACTIVITIES: readonly string[] = [
   'backup.deliverKey',
+  'backup.replicate',
   'backup.keyOpens',
   'keys.ready',
   'secrets.open',

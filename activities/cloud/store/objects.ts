@@ -15,7 +15,7 @@ import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import {
   attemptNumberFromTags,
   tagsMatchOwner,
-  TAG_PREFIX,
+  tagsToMetadata,
   type Owner,
 } from '../../../domain/resources/resource.ts';
 import { refuseNewerObjectFormat, type ObjectMetadata } from '../../../domain/store/formats.ts';
@@ -40,15 +40,7 @@ export interface StoredObject {
 
 type Tags = Readonly<Record<string, string>>;
 
-/**
- * Encodes owner tags as object metadata (ASCII only), which S3 writes with the object instead of in a second request.
- */
-export const tagsToMetadata = (tags: Tags): Record<string, string> =>
-  Object.fromEntries(
-    Object.entries(tags)
-      .filter(([key]) => key.startsWith(TAG_PREFIX))
-      .map(([key, value]) => [key.replace(':', '-'), encodeURIComponent(value)]),
-  );
+export { tagsToMetadata };
 
 export const tagsOfMetadata = (metadata: Tags = {}): Record<string, string> =>
   Object.fromEntries(

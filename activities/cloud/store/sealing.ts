@@ -10,8 +10,16 @@ import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { parseStoredDocument } from '../../../domain/store/formats.ts';
 import { TAG_PREFIX } from '../../../domain/resources/resource.ts';
-import { SECRETS_KMS_KEY_ALIAS } from '../../../domain/store/keys.ts';
-import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
+import {
+  holdsSealedData,
+  LOST_KEY_REMEDY,
+  SEALED_FOLDERS,
+  SECRETS_KMS_KEY_ALIAS,
+} from '../../../domain/store/keys.ts';
+import { ZonewrightError } from '../../../domain/errors.ts';
+import type { WorkerAwsClients } from '../aws/clients.ts';
+import { cloudErrorCode, isAlreadyExists, isNotFound } from '../aws/errors.ts';
+import { listObjectVersions } from './objects.ts';
 
 const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
 
@@ -33,7 +41,10 @@ export async function encryptWithKmsDataKey(
   place: string,
   signal: AbortSignal,
 ): Promise<KmsEncryptedText> {
-  const { Plaintext, CiphertextBlob } = await generateDataKey(kms, place, signal);
+  const KeyId = SECRETS_KMS_KEY_ALIAS;
+  const command = new GenerateDataKeyCommand({ KeyId, KeySpec: 'AES_256', EncryptionContext: { place } });
+  const generating = kms.send(command, { abortSignal: signal });
+  const { Plaintext, CiphertextBlob } = await explainUnusableKey(generating, `encrypt "${place}"`, KeyId);
   const key = Buffer.from(Plaintext ?? []);
   try {
     const nonce = randomBytes(12);
@@ -52,7 +63,7 @@ export async function encryptWithKmsDataKey(
   }
 }
 
-/** Decrypts the result of `seal`. `place` must be the same. */
+/** Decrypts the result of `encryptWithKmsDataKey`. `place` must be the same. */
 export async function decryptWithKmsDataKey(
   kms: KMSClient,
   sealed: unknown,
@@ -60,12 +71,7 @@ export async function decryptWithKmsDataKey(
   signal: AbortSignal,
 ): Promise<string> {
   const parts = parseStoredDocument(kmsEncryptedTextSchema, sealed, `the encrypted content of "${place}"`);
-  const command = new DecryptCommand({
-    CiphertextBlob: bytes.parse(parts.dataKey),
-    EncryptionContext: { place },
-  });
-  const { Plaintext } = await kms.send(command, { abortSignal: signal });
-  const key = Buffer.from(Plaintext ?? []);
+  const key = await decryptWithKms(kms, parts.dataKey, place, signal);
   try {
     const decipher = createDecipheriv('aes-256-gcm', key, bytes.parse(parts.nonce));
     decipher.setAAD(Buffer.from(place));
@@ -76,23 +82,60 @@ export async function decryptWithKmsDataKey(
   }
 }
 
-/** Generates a data key under the account's KMS key, which is created on first use. */
-async function generateDataKey(kms: KMSClient, place: string, signal: AbortSignal) {
-  const generate = () => {
-    const command = new GenerateDataKeyCommand({
-      KeyId: SECRETS_KMS_KEY_ALIAS,
-      KeySpec: 'AES_256',
-      EncryptionContext: { place },
-    });
-    return kms.send(command, { abortSignal: signal });
-  };
+/** Decrypts a base64 KMS ciphertext of the account's key. */
+export async function decryptWithKms(
+  kms: KMSClient,
+  ciphertext: string,
+  place: string,
+  signal: AbortSignal,
+): Promise<Buffer> {
+  const command = new DecryptCommand({
+    CiphertextBlob: bytes.parse(ciphertext),
+    EncryptionContext: { place },
+  });
+  const decrypting = kms.send(command, { abortSignal: signal });
+  const { Plaintext } = await explainUnusableKey(decrypting, `decrypt "${place}"`, SECRETS_KMS_KEY_ALIAS);
+  return Buffer.from(Plaintext ?? []);
+}
+
+/** Names of the KMS errors for a key that is deleted, scheduled for deletion or disabled. */
+const UNUSABLE_KEY = ['NotFoundException', 'KMSInvalidStateException', 'DisabledException'];
+
+/** Awaits a KMS call. If its key is unusable, the error says how to recover. */
+export async function explainUnusableKey<T>(call: Promise<T>, action: string, key: string): Promise<T> {
   try {
-    return await generate();
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-    await createKeyOnce(kms);
-    return generate();
+    return await call;
+  } catch (cause) {
+    if (!UNUSABLE_KEY.includes(cloudErrorCode(cause))) throw cause;
+    const remedy = key === SECRETS_KMS_KEY_ALIAS ? LOST_KEY_REMEDY : 'restore it, or create it';
+    throw new ZonewrightError(
+      'CloudRefused',
+      `Cannot ${action}: the KMS key "${key}" is missing, disabled or being deleted; ${remedy}`,
+      { cause },
+    );
   }
+}
+
+/**
+ * Runs `seal`, and first creates the account's KMS key if the zone store has never needed one. A key that has sealed
+ * something is never replaced, because a new key could not open those documents.
+ */
+export async function sealCreatingFirstKey<T>(
+  { s3, kms }: Pick<WorkerAwsClients, 's3' | 'kms'>,
+  bucket: string,
+  seal: () => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  try {
+    return await seal();
+  } catch (error) {
+    if (!(error instanceof ZonewrightError) || !isNotFound(error.cause)) throw error;
+  }
+  // Old versions count too: a deleted document can be recovered, and then needs its key.
+  const listings = SEALED_FOLDERS.map((folder) => listObjectVersions(s3, bucket, folder, signal));
+  if (!(await Promise.all(listings)).flat().some(({ key }) => holdsSealedData(key))) await createKeyOnce(kms);
+  // Without a new key this fails again, unless another Temporal worker has created the first key in the meantime.
+  return seal();
 }
 
 /** KMS key creations in progress, shared because the five CAs of a new zone all need the key at the same time. */

@@ -16,6 +16,7 @@ import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
+import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
 
 interface BackUpOptions extends CadenceOptions {
   readonly keepLast?: number;
@@ -75,6 +76,7 @@ export function addEtcdCommands(program: CliCommand): void {
   addBackupCommands(etcd);
   addDrillCommand(etcd);
   addEtcdUpkeepCommands(etcd);
+  addImportCommand(etcd);
   setStartOperationAction(
     etcd
       .command('prove')
@@ -129,6 +131,7 @@ function addBackupCommands(etcd: CliCommand): void {
   etcd
     .command('backups')
     .argument('<zone>', ZONE)
+    .option('--replica', 'list the copies in the replica instead')
     .description("list a zone's backups, their verification state and the retention rules that keep them")
     .example('etcd backups zone03')
     .action(commandAction(list));
@@ -149,9 +152,11 @@ function addBackupCommands(etcd: CliCommand): void {
     .action(commandAction(unpin));
 }
 
-async function list(output: Output, name: string): Promise<void> {
+async function list(output: Output, name: string, options: { readonly replica?: true }): Promise<void> {
+  if (options.replica) return listCopies(output, name);
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
+  const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
   const { listZoneBackups, readZoneBackupRetention } = await import('../../etcd/backups.ts');
   const { previewRetentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
@@ -181,16 +186,23 @@ async function list(output: Output, name: string): Promise<void> {
     'proof (UTC)',
     'kept by',
   ];
+  const proven = backups.filter(isProven);
+  const { lines, ...replica } = await replicaCoverage(
+    context,
+    zone,
+    proven.map(({ backup }) => backup),
+  );
   const text = [
     rows.length > 0 ? formatTable(head, rows) : `${zone} has no backups`,
     '',
     ...backups.flatMap(skippedChecks),
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
     `Retention: ${retentionRulesText(retention.rules)}, and all pinned backups`,
+    ...lines,
     ...drillLines(zone, drills),
   ];
   output.result(
-    { format: 'backups/1', zone, retention, drills, backups: backups.map(withSnapshotHashes) },
+    { format: 'backups/1', zone, retention, drills, backups: backups.map(withSnapshotHashes), ...replica },
     text.join('\n'),
   );
 }

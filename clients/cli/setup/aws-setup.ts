@@ -14,6 +14,7 @@ import { formatTable, type Output } from '../../terminal/output.ts';
 
 export interface AwsSetupOptions {
   readonly trust?: readonly string[];
+  readonly replica?: true;
   readonly template?: true;
   readonly plan?: true;
   readonly yes?: true;
@@ -24,7 +25,8 @@ export async function setUpAccount(output: Output, options: AwsSetupOptions): Pr
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { awsConnectionOf } = await import('../../../connections/roles.ts');
-  const context = loadContext();
+  const { contextForReplicaSetup } = await import('../../setup/replica.ts');
+  const context = options.replica ? contextForReplicaSetup(loadContext()) : loadContext();
   await withAws(context, async (aws) => {
     const cloudFormation = new CloudFormationClient(awsConnectionOf(context));
     try {
@@ -45,13 +47,21 @@ async function propose(output: Output, clients: SetupClients, options: AwsSetupO
   const { context, aws, cloudFormation } = clients;
   const { executeChangeSet, discardChangeSet } = await import('../../setup/change-set.ts');
   const { createSetupChangeSet, planAccountSetup } = await import('../../setup/account.ts');
-  const setup = await planAccountSetup(cloudFormation, aws, context);
+  const { planReplicaSetup } = await import('../../setup/replica.ts');
+  const setup = options.replica
+    ? await planReplicaSetup(cloudFormation, aws, context, options.trust)
+    : await planAccountSetup(cloudFormation, aws, context);
   const { accountId, template } = setup;
+  for (const warning of setup.warnings) output.progress(warning);
   if (options.template) {
     output.result({ format: 'template/1', template }, JSON.stringify(template, null, 2));
     return;
   }
-  const proposed = await createSetupChangeSet(cloudFormation, setup, options.trust);
+  // CloudFormation refuses a stack without resources.
+  const proposed: ChangeSet =
+    Object.keys(template.Resources).length === 0
+      ? { stack: setup.stack, isFirst: false, changes: [] }
+      : await createSetupChangeSet(cloudFormation, setup, options.trust);
   const result = documentOf(setup, proposed);
   const plan = formatTable(
     ['change', 'type', 'name'],
@@ -76,11 +86,21 @@ async function propose(output: Output, clients: SetupClients, options: AwsSetupO
   const { NameServers } = await executeChangeSet(cloudFormation, proposed, (event) =>
     output.progress(lineOf(event)),
   );
+  if (options.replica) {
+    output.result(result, REPLICA_NEXT_STEPS);
+    return;
+  }
   const nameServers = NameServers?.split(',') ?? [];
   const trusted = options.trust ?? (await trustedBy(cloudFormation));
   const steps = nextSteps(context, accountId, nameServers, trusted.filter(Boolean));
   output.result({ ...result, nameServers }, steps);
 }
+
+const REPLICA_NEXT_STEPS = [
+  'Add "store.replica" to the context file of every user and Temporal worker, and restart the workers.',
+  'Run "zonewright aws setup" in the account of the zones, so that the pki worker may write to the replica.',
+  'Then run "zonewright doctor".',
+].join('\n');
 
 /** Returns the IAM principals that an earlier `aws setup --trust` stored in the CloudFormation stack. */
 async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {

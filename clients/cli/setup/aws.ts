@@ -22,7 +22,11 @@ export function addAwsCommands(program: CliCommand): void {
     .command('setup')
     .option(
       '--trust <arn...>',
-      "IAM principals that may assume the Temporal workers' IAM roles, in addition to EC2 instances",
+      "IAM principals that may assume the Temporal workers' IAM roles, in addition to EC2 instances; with --replica, those that may assume the replica's role",
+    )
+    .option(
+      '--replica',
+      'create the bucket, KMS key and role of "store.replica" instead, with credentials of the replica\'s account',
     )
     .option('--template', 'print the CloudFormation template and change nothing')
     .option('--plan', 'preview the changes without applying them')
@@ -33,6 +37,7 @@ export function addAwsCommands(program: CliCommand): void {
       'aws setup --trust arn:aws:iam::123456789012:role/ops',
       'Set up the account for Temporal workers that run outside EC2',
     )
+    .example('aws setup --replica', 'Create the replica that the context names')
     .action(
       commandAction(async (output, options: AwsSetupOptions) =>
         (await import('./aws-setup.ts')).setUpAccount(output, options),
@@ -49,7 +54,7 @@ async function policy(output: Output, { host }: { readonly host?: IamPolicyName 
   const { Account: accountId = '' } = await withAws(context, ({ sts }) =>
     sts.send(new GetCallerIdentityCommand({})),
   );
-  const place = { region: context.aws.region, accountId, bucket: context.store.bucket };
+  const place = { region: context.aws.region, accountId, ...context.store };
   const policies = Object.fromEntries(
     IAM_POLICY_NAMES.filter((one) => host === undefined || one === host).flatMap((one) =>
       Object.entries(managedPolicies(one, place)),
