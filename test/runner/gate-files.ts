@@ -97,7 +97,7 @@ export const GATE_FILES = {
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {
     'test/zone/options.test.ts': 4,
-    'test/zone/encryption.test.ts': 8,
+    'test/zone/encryption.test.ts': 9,
     'test/zone/five-directors.test.ts': 3,
     'test/zone/lost-directors.test.ts': 10,
     'test/zone/self-restore.test.ts': 3,
