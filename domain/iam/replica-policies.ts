@@ -9,10 +9,19 @@ export const replicaBucketArn = ({ bucket, region }: ReplicaSettings): string =>
   `arn:${partitionOf(region)}:s3:::${bucket}`;
 
 /** The statements of the `pki` worker, which makes the copies. It cannot decrypt them. */
-export const replicaWorkerStatements = (replica: ReplicaSettings, accountId: string) =>
-  replica.role === undefined
+export const replicaWorkerStatements = (
+  replica: ReplicaSettings,
+  { region, accountId, bucket }: Readonly<Record<'region' | 'accountId' | 'bucket', string>>,
+) => [
+  {
+    Effect: 'Allow' as const,
+    Action: ['s3:GetObjectVersion'],
+    Resource: [`arn:${partitionOf(region)}:s3:::${bucket}/zones/*/backups/*`],
+  },
+  ...(replica.role === undefined
     ? replicaStatements(replica, accountId, [], [])
-    : [{ Effect: 'Allow' as const, Action: ['sts:AssumeRole'], Resource: [replica.role] }];
+    : [{ Effect: 'Allow' as const, Action: ['sts:AssumeRole'], Resource: [replica.role] }]),
+];
 
 /** The statements of the role in the replica's account. Users assume it too, for `doctor` and `etcd import`. */
 export const replicaRoleStatements = (replica: ReplicaSettings, accountId: string) =>

@@ -45,7 +45,7 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
         ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
         : []),
       ...(host === 'aws' ? [tagsAtCreation(place), ebsKmsPolicyStatement(place)] : []),
-      ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place.accountId) : []),
+      ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place) : []),
     ],
   };
 }
@@ -113,7 +113,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
     'iam:UntagInstanceProfile',
     'elasticloadbalancing:RemoveTags',
   ],
-  pki: ['s3:ListBucket', 's3:GetObjectVersion'],
+  pki: ['s3:ListBucket'],
   keeper: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucket'],
   'zone-proxy': ['s3:GetObject', 's3:ListBucket'],
   zone: [

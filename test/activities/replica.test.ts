@@ -235,7 +235,7 @@ const token = async (clients = pki, store = bucket) =>
 async function allowWorker(replica: ReplicaSettings): Promise<void> {
   const PolicyDocument = JSON.stringify({
     Version: '2012-10-17',
-    Statement: replicaWorkerStatements(replica, ACCOUNT),
+    Statement: replicaWorkerStatements(replica, { region: REGION, accountId: ACCOUNT, bucket }),
   });
   await cloud.clients.iam.send(
     new PutRolePolicyCommand({ RoleName: workerRoleName('pki'), PolicyName: replica.bucket, PolicyDocument }),

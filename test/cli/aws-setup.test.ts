@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CloudFormationClient, type StackEvent } from '@aws-sdk/client-cloudformation';
 import { GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
+import { DeleteAliasCommand } from '@aws-sdk/client-kms';
 import { parse, stringify } from 'yaml';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import {
@@ -19,6 +20,7 @@ import { zoneStoreIssues } from '../../clients/zone-store.ts';
 import { withAws } from '../../connections/aws.ts';
 import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
+import { replicaStackTemplate } from '../../domain/iam/replica-stack.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { skipWithout } from '../optional-tools.ts';
@@ -69,11 +71,23 @@ test('the template passes cfn-lint', async () => {
   // cfn-lint is installed as a dependency of moto.
   const PYTHONPATH = join(dirname(realpathSync(await obtainToolByName('moto'))), '../packages');
   const lint = 'import sys; from cfnlint.runner import main; sys.exit(main())';
-  for (const present of [[], ['Store', 'SealingKey', 'Domain']] as const) {
-    writeFileSync(
-      file,
-      JSON.stringify(accountStackTemplate({ ...place, domain: 'prod.example.com', present })),
-    );
+  const replica = {
+    bucket: 'copies',
+    region: REGION,
+    kmsKey: 'alias/zonewright-replica',
+    role: `arn:aws:iam::${accountId}:role/replica`,
+    objectLock: { mode: 'compliance', days: 7 },
+  } as const;
+  for (const template of [
+    accountStackTemplate({ ...place, replica, domain: 'prod.example.com', present: [] }),
+    accountStackTemplate({
+      ...place,
+      domain: 'prod.example.com',
+      present: ['Store', 'SealingKey', 'Domain'],
+    }),
+    replicaStackTemplate({ replica, accountId, present: [] }),
+  ]) {
+    writeFileSync(file, JSON.stringify(template));
     const options = { env: { ...process.env, PYTHONPATH }, encoding: 'utf8' } as const;
     const { status, output } = spawnSync('python3', ['-c', lint, '--regions', REGION, '--', file], options);
     assert.deepEqual([status, output.join('')], [0, '']);
@@ -104,6 +118,19 @@ test(
     });
   },
 );
+
+test('setup takes a lost key out of the stack, and creates a new one on the next run', { skip }, async () => {
+  await withAws({ name: 'prod', ...contextOf(place.bucket) }, ({ kms }) =>
+    kms.send(new DeleteAliasCommand({ AliasName: 'alias/zonewright' })),
+  );
+  for (const change of ['remove', 'add']) {
+    const { code, output, changes } = await setUp('--yes');
+    assert.equal(code, 0, output);
+    assert.equal(/no longer exists/.test(output), change === 'remove');
+    assert.partialDeepStrictEqual(changes, [{ change, type: 'KMS Key' }]);
+  }
+  assert.deepEqual((await setUp('--yes')).changes, []);
+});
 
 test('setup prints aws.roles for the context only if --trust names a principal', { skip }, async () => {
   const printed = async (...options: string[]): Promise<string[]> => {

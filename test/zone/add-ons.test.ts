@@ -5,8 +5,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { encryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
-import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
@@ -57,10 +55,6 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
 
   before(async () => {
     await sharedSandbox();
-    // A zone with a Secret needs the account's KMS key, which a new sandbox lacks. Sealing any text creates it.
-    await withAws(loadContext('sandbox'), ({ kms }) =>
-      encryptWithKmsDataKey(kms, 'unused', 'test', AbortSignal.timeout(60_000)),
-    );
     const greeter = (name: string, namespace: string) => ({
       name,
       namespace,

@@ -26,7 +26,7 @@ export async function addReplica(): Promise<void> {
   setReplica(REPLICA);
   await good('aws', 'setup', '--replica', '--yes');
   // On AWS, "aws setup" adds these statements. The sandbox's roles are not in a stack.
-  const Statement = replicaWorkerStatements(REPLICA, sandbox().accountId);
+  const Statement = replicaWorkerStatements(REPLICA, sandbox());
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   await withAws(loadContext('sandbox'), ({ iam }) =>
     iam.send(new PutRolePolicyCommand({ ...PKI_POLICY, PolicyDocument })),
