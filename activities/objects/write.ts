@@ -13,7 +13,12 @@ import {
 } from '../../domain/objects/object.ts';
 import { ownersToRestore } from '../../domain/objects/order.ts';
 import { ACTIONS, type Action, type ApprovedWrites } from '../../domain/objects/plan.ts';
-import { asUpdateOf, portableFormOf, RESTORED_BY_ANNOTATION } from '../../domain/objects/portable.ts';
+import {
+  asUpdateOf,
+  portableFormOf,
+  RESTORE_FIELD_MANAGER,
+  RESTORED_BY_ANNOTATION,
+} from '../../domain/objects/portable.ts';
 import { isFromZoneFile } from '../../domain/objects/selection.ts';
 import { objectListOf, type ObjectList } from '../../domain/objects/summary.ts';
 import { askingForNewVolume, claimOfVolume } from '../../domain/objects/volumes.ts';
@@ -187,7 +192,7 @@ async function restoreFieldManagers(
   const managedFields =
     original.metadata.managedFields?.filter(({ subresource }) => subresource !== 'status') ?? [];
   const matters = isFromZoneFile(original) || managedFields.some(({ operation }) => operation === 'Apply');
-  if (matters && action !== 'rebind' && managersOf(written).includes('zonewright-restore'))
+  if (matters && action !== 'rebind' && managersOf(written).includes(RESTORE_FIELD_MANAGER))
     await api.patch(type, written, { metadata: { managedFields } });
   return undefined;
 }

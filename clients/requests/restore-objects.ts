@@ -7,7 +7,12 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { objectPlanLines, skippedCount, type ObjectRestorePlan } from '../../domain/objects/plan.ts';
-import { objectListText, OTHER_ZONE_NOTES, type RestoreObjectsResult } from '../../domain/objects/summary.ts';
+import {
+  ACTIVE_AT_ONCE_NOTE,
+  objectListText,
+  OTHER_ZONE_NOTES,
+  type RestoreObjectsResult,
+} from '../../domain/objects/summary.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -78,7 +83,7 @@ function scopeOf({ namespace, allNamespaces = false }: RestoreObjectsOptions): {
 }
 
 /** Unlike other queries it is never cut short, because the workflow has a copy of the backup to delete. */
-async function queryObjectRestorePlan(client: Client, request: Request): Promise<ObjectRestorePlan> {
+export async function queryObjectRestorePlan(client: Client, request: Request): Promise<ObjectRestorePlan> {
   const { zone } = request;
   if ((await queryClusterResources(client, zone)) === undefined)
     throw new ClientError(
@@ -122,9 +127,10 @@ function planText(
       : []),
     ...objectPlanLines(plan),
     'keeps     objects that exist only in the zone; Events, Leases and Nodes are never restored',
-    ...(isOtherZone ? OTHER_ZONE_NOTES : ['a backup does not hold the contents of volumes']).map(
-      (note) => `note      ${note}`,
-    ),
+    ...(isOtherZone
+      ? [...OTHER_ZONE_NOTES, ACTIVE_AT_ONCE_NOTE]
+      : ['a backup does not hold the contents of volumes']
+    ).map((note) => `note      ${note}`),
     ...(overwritten.count > 0
       ? [
           `first     take and prove a safety backup; restoring it with ${scopeFlag(namespace)} brings back what was overwritten`,

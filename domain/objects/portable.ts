@@ -15,6 +15,9 @@ import {
 /** Names the operation that wrote an object, so that a repeated attempt recognizes its own work. */
 export const RESTORED_BY_ANNOTATION = 'zonewright.dev/restored-by';
 
+/** Not `zonewright`, which marks the objects of the zone file. */
+export const RESTORE_FIELD_MANAGER = 'zonewright-restore';
+
 const ASSIGNED_ANNOTATIONS = new RegExp(
   `^(${[
     RESTORED_BY_ANNOTATION,

@@ -76,6 +76,8 @@ export const isFromZoneFile = (object: ClusterObject): boolean => managersOf(obj
 
 function isRecreatedByController(object: ClusterObject): boolean {
   const controller = object.metadata.ownerReferences?.find((owner) => owner.controller);
+  // The other objects cannot wait for their namespace.
+  if (kindOf(object) === 'Namespace') return false;
   // A StatefulSet would create its claim again too, but not bind it to the same volume.
   return (
     controller !== undefined && (kindOf(object) !== 'PersistentVolumeClaim' || controller.kind === 'Pod')

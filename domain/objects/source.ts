@@ -2,8 +2,7 @@
 import { ZonewrightError } from '../errors.ts';
 import { backupsPrefix, type SnapshotRecord } from '../etcd/backup.ts';
 import { isProven, type Backup } from '../etcd/catalogue.ts';
-import type { RecoverySet } from '../etcd/recovery-set.ts';
-import { SECRETS_ENCRYPTION_KEY } from '../pki/secrets-encryption.ts';
+import { encryptionKeyOfRecoverySet, type RecoverySet } from '../etcd/recovery-set.ts';
 import { minorVersionOf } from '../zone/spec/versions.ts';
 import { assertZoneActive, zoneOverview, type ZoneManifest } from '../zone/state/manifest.ts';
 
@@ -45,8 +44,8 @@ export function requireObjectSource(
     throw refuse(
       `it was taken of Kubernetes ${set.kubernetesVersion}, which is newer than the zone's ${version}`,
     );
-  const lostKey = set?.missing.find(({ key }) => key.endsWith(`/${SECRETS_ENCRYPTION_KEY.id}/key.sealed`));
-  if (lostKey !== undefined) throw refuse(`it lacks the key that encrypts its Secrets: ${lostKey.because}`);
+  // Throws if the set lacks the key that encrypts its Secrets.
+  if (set !== undefined) encryptionKeyOfRecoverySet(set);
   const { key, versionId, bytes, sha256 } = snapshot;
   return { folder, snapshot: { key, versionId, bytes, sha256 }, isOtherZone };
 }

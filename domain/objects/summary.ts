@@ -47,6 +47,10 @@ export const OTHER_ZONE_NOTES: readonly string[] = [
   'Services get new cluster IPs and load balancers, and service account tokens are issued again',
 ];
 
+/** What a plan adds about a restore into another zone without `isolated`. */
+export const ACTIVE_AT_ONCE_NOTE =
+  'restored Ingresses, external-dns annotations and CronJobs are active at once, even if the source zone still runs';
+
 /** What a plan says about a restore with `isolated`. `isolation.ts` has the rules. */
 export const ISOLATION_NOTES: readonly string[] = [
   'left out: PersistentVolumes, Ingresses, custom resources, admission webhooks, Jobs, objects that hold an AWS access key, workloads on the host network, and known DNS and cloud controllers such as external-dns',

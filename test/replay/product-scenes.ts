@@ -15,6 +15,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { withSharedSandbox } from '../runner/shared-sandbox.ts';
 import { good, json, USER_ENV, root } from '../system/cli.ts';
+import { kubectl, machinesOf } from '../system/machines.ts';
 import { createStrayVpc } from '../system/stray-vpc.ts';
 import { recordHistory } from './histories.ts';
 
@@ -50,6 +51,7 @@ export async function recordProduct(): Promise<void> {
         await good('etcd', 'defrag', zone, '--force', '--yes');
         await good('etcd', 'drill', zone, '--yes');
         await good('op', 'clean-up');
+        await restoreConfigMap(zone);
         await good('etcd', 'restore', zone, 'latest', '--yes');
         await good('zone', 'promote', zone, '--withdraw', '--yes');
         await good('zone', 'destroy', zone, '--yes');
@@ -67,6 +69,16 @@ export async function recordProduct(): Promise<void> {
       await recordKeeper(client, zone);
     });
   });
+}
+
+/** Overwrites a ConfigMap from a backup, so that the history has a safety backup too. */
+async function restoreConfigMap(zone: string): Promise<void> {
+  const [, border] = [...(await machinesOf(zone))].find(([name]) => name.startsWith('border-')) ?? [];
+  if (border === undefined) throw new Error(`Cannot use zone "${zone}": no border is running`);
+  await kubectl(border, 'create', 'configmap', 'recorded', '--from-literal=value=1');
+  await good('etcd', 'backup', zone);
+  await kubectl(border, 'label', 'configmap', 'recorded', 'changed=yes');
+  await good('etcd', 'restore', zone, 'latest', '--namespace', 'default', '--yes');
 }
 
 /** The example zone file with one more worker. */

@@ -39,6 +39,7 @@ export const GATE_FILES = {
     'test/cli/op-text.test.ts': 0.3,
     'test/cli/op.test.ts': 0.8,
     'test/cli/schedules.test.ts': 0.3,
+    'test/cli/restore-objects.test.ts': 1.5,
     'test/cli/zone-show.test.ts': 0.8,
     'test/decisions/bounded.test.ts': 0.8,
     'test/decisions/encrypt-secrets.test.ts': 0.5,

@@ -10,6 +10,7 @@ import {
   type ClusterObject,
   type ObjectIdentity,
 } from '../../../domain/objects/object.ts';
+import { RESTORE_FIELD_MANAGER } from '../../../domain/objects/portable.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
@@ -44,8 +45,8 @@ interface Page {
 
 const DISCOVERY = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
 const PAGE_SIZE = 250;
-/** Not `zonewright`, which marks the objects of the zone file. */
-const WRITER = 'fieldManager=zonewright-restore';
+/** The timeout makes a hanging webhook fail its own object, before the connection pool gives up on the request. */
+const WRITER = `fieldManager=${RESTORE_FIELD_MANAGER}&timeout=14s`;
 
 const DEFINITIONS: ResourceType = {
   apiVersion: 'apiextensions.k8s.io/v1',

@@ -1,6 +1,7 @@
 /** Sequences of operations on an existing zone. Each sequence returns the zone to its initial state. */
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../clients/etcd/backups.ts';
+import { queryObjectRestorePlan } from '../../../clients/requests/restore-objects.ts';
 import { readZoneStateForManifest } from '../../../clients/services/zone-state.ts';
 import { listRecordSets } from '../../../clients/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../clients/zones/inspect.ts';
@@ -25,6 +26,7 @@ import { planWipe } from '../../../domain/zone/operations/wipe.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { LOST_ZONE } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
+import { kubectl, machinesOf } from '../../system/machines.ts';
 import { createStrayVpc } from '../../system/stray-vpc.ts';
 import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
@@ -94,6 +96,36 @@ const restore = (verb: string): ZoneStep => ({
     return { ...start, counts: ['zone', 'director', 'machine'] };
   },
 });
+
+const RESTORED_NAME = 'harness-restored';
+
+/** Runs `kubectl <verb> configmap` on the ConfigMap that `restoreObjects` restores. */
+async function onConfigMap(zone: string, verb: string, option: string): Promise<void> {
+  const [, border] = [...(await machinesOf(zone))].find(([name]) => name.startsWith('border-')) ?? [];
+  if (border === undefined) throw new Error(`Cannot use zone "${zone}": no border is running`);
+  await kubectl(border, verb, 'configmap', RESTORED_NAME, option);
+}
+
+const backUpConfigMap: ZoneStep = {
+  ...backUp,
+  prepare: async (lab, zone, run) => {
+    await onConfigMap(zone, 'delete', '--ignore-not-found');
+    await onConfigMap(zone, 'create', '--from-literal=value=1');
+    return backUp.prepare(lab, zone, run);
+  },
+};
+
+const restoreObjects: ZoneStep = {
+  type: 'RestoreObjects',
+  prepare: async (lab, zone, run) => {
+    await onConfigMap(zone, 'delete', '--ignore-not-found');
+    const { backup } = await latestProven(lab, zone);
+    const request = { bucket: lab.context.store.bucket, backup, namespace: 'default' };
+    const { hash } = await queryObjectRestorePlan(lab.temporal, { zone, ...request });
+    const start = startOn(await manifestOf(lab, zone), run, 'objects', { ...request, approvedPlan: hash });
+    return { ...start, counts: ['created', 'overwritten', 'failed', 'count'] };
+  },
+};
 
 /** Only `removed` is compared, because the other results depend on what earlier runs left. */
 const cleanUp: ZoneStep = {
@@ -236,6 +268,7 @@ export const ZONE_ROWS: readonly ZoneRow[] = [
   { name: 'etcd is defragmented', steps: [defragment], skipsAbort: true },
   { name: 'the leftovers of a lost zone are wiped', steps: [wipe], skipsAbort: true },
   { name: 'etcd is backed up, and the backup is proven again', steps: [backUp, proveBackup] },
+  { name: 'a deleted ConfigMap is restored', steps: [backUpConfigMap, restoreObjects], skipsAbort: true },
   { name: 'a service is applied, rolled and removed', steps: [applyService, rollService, removeService] },
   { name: 'a clean-up looks for terminated operations', steps: [cleanUp], skipsAbort: true },
 ];

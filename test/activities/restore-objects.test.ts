@@ -1,0 +1,465 @@
+/** Plans and restores objects between two real API servers. The backup is what `source` held when it was read. */
+import assert from 'node:assert/strict';
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
+import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
+import { readBackupObjects, type BackupObjects } from '../../activities/objects/backup-objects.ts';
+import { planObjectRestore } from '../../activities/objects/compare.ts';
+import { userObjectQueries } from '../../activities/objects/user-object-queries.ts';
+import { writeObjects } from '../../activities/objects/write.ts';
+import { fieldsAt, listAt, managersOf, valueAt } from '../../domain/objects/object.ts';
+import type { ObjectRestorePlan, RestoreScope } from '../../domain/objects/plan.ts';
+import { kubeDnsService } from '../../domain/zone/layout/cluster-dns.ts';
+import {
+  definition,
+  podTemplate,
+  signal,
+  startCluster,
+  workload,
+  yamlOf,
+  type TestCluster,
+} from './objects-fixture.ts';
+import { inActivity } from './run-handler.ts';
+
+const PASSWORD = 'correct-horse-battery';
+
+let source: TestCluster;
+let other: TestCluster;
+before(async () => {
+  [source, other] = await Promise.all([startCluster(), startCluster()]);
+});
+after(() => Promise.all([source?.stop(), other?.stop()]));
+
+interface Backup extends BackupObjects {
+  readonly scope: RestoreScope;
+}
+
+async function backUp(changes: Partial<RestoreScope>): Promise<Backup> {
+  const scope = { isolated: false, isOtherZone: false, ...changes };
+  return { ...(await readBackupObjects(source.api, scope)), scope };
+}
+const targetOf = ({ scope }: Backup): TestCluster => (scope.isOtherZone ? other : source);
+
+/** Plans under a guard that refuses every change, as the border does. */
+const planOf = (backup: Backup): Promise<ObjectRestorePlan> =>
+  withMutationGuard(
+    (request) => assert.fail(`the plan sent ${request}`),
+    () => planObjectRestore(targetOf(backup).api, backup, backup.scope, {}),
+  );
+
+let operations = 0;
+const write = (backup: Backup, { writes }: ObjectRestorePlan, operation = `restore.${++operations}`) =>
+  writeObjects(targetOf(backup).api, backup, writes, { operation, signal, retryDelaysMs: [200, 1_000] });
+
+/** Restores without failures, and checks that a second restore would have nothing to do. */
+async function restore(backup: Backup): Promise<ObjectRestorePlan> {
+  const plan = await planOf(backup);
+  const outcome = await write(backup, plan);
+  const counts = { created: plan.created.count, overwritten: plan.overwritten.count };
+  assert.deepEqual(outcome, { ...counts, failed: { count: 0, first: [] } });
+  const again = await planOf(backup);
+  assert.deepEqual([...again.created.first, ...again.overwritten.first], []);
+  return plan;
+}
+
+const skippedBecause = ({ skipped }: ObjectRestorePlan, why: RegExp): string[] =>
+  skipped
+    .filter(({ reason }) => why.test(reason))
+    .flatMap(({ first }) => first)
+    .toSorted();
+
+const fill = (namespace: string, ...objects: readonly string[]): Promise<void> =>
+  source.create(yamlOf('Namespace', namespace) + objects.join(''), namespace);
+const configMap = (name: string, value: string, more = '', metadata = ''): string =>
+  yamlOf('ConfigMap', name, `data: { value: "${value}" }, ${more}`, metadata);
+const valueOf = async (cluster: TestCluster, name: string): Promise<unknown> =>
+  valueAt(await cluster.get(name), 'data', 'value');
+const userObjects = () =>
+  inActivity(() => userObjectQueries(source.access.kubernetes)['objects.ofUsers']({}));
+
+test("nothing that Kubernetes or zonewright created counts as a user's, but a ConfigMap in default does", async () => {
+  const bootstrap = join(import.meta.dirname, '../../examples/images/zone/files/bootstrap');
+  for (const file of globSync(`${bootstrap}/*.yaml`)) await source.create(readFileSync(file, 'utf8'));
+  await source.create(JSON.stringify(kubeDnsService('10.96.0.10')));
+  await source.create(
+    configMap('of-service', '1', '', 'labels: { app.kubernetes.io/managed-by: zonewright }') +
+      configMap('kube-root-ca.crt', '1') +
+      yamlOf('ServiceAccount', 'default') +
+      yamlOf('Lease coordination.k8s.io/v1', 'leader'),
+    'default',
+  );
+  await source.create(yamlOf('ServiceAccount', 'job-controller'), 'kube-system');
+  assert.deepEqual(
+    (await backUp({})).candidates.map(({ name }) => name),
+    [],
+  );
+  assert.deepEqual(await userObjects(), { count: 0, first: [], kinds: {} });
+
+  await source.create(configMap('mine', '1'), 'default');
+  assert.deepEqual(await userObjects(), {
+    count: 1,
+    first: ['ConfigMap default/mine'],
+    kinds: { ConfigMap: 1 },
+  });
+});
+
+test('a whole cluster is restored into another zone, each object after what it needs', async () => {
+  await source.create(definition('Gadget'));
+  await fill(
+    'app',
+    yamlOf('Gadget example.com/v1', 'one', 'spec: { size: 3 }'),
+    yamlOf('ServiceAccount', 'robot'),
+    yamlOf(
+      'Secret',
+      'token',
+      'type: kubernetes.io/service-account-token, stringData: { token: old }',
+      'annotations: { kubernetes.io/service-account.name: robot }',
+    ),
+    yamlOf(
+      'Service',
+      'web',
+      'spec: { type: NodePort, ports: [{ name: a, port: 80, nodePort: 30080 }, { name: b, port: 81 }] }',
+    ),
+    yamlOf('Service', 'headless', 'spec: { clusterIP: None, ports: [{ port: 80 }] }'),
+    workload('Deployment', 'web'),
+    yamlOf('Pod', 'bare', 'spec: { nodeName: old-node, containers: [{ name: app, image: "app:1" }] }'),
+    yamlOf('Job batch/v1', 'running', `spec: { ${podTemplate('job', 'restartPolicy: Never')} }`),
+    yamlOf('Job batch/v1', 'finished', `spec: { ${podTemplate('job', 'restartPolicy: Never')} }`),
+  );
+  await source.patch('Gadget.example.com app/one', { spec: { id: 9_007_199_254_740_993n } });
+  const ownedBy = async (name: string, controller: boolean): Promise<string> => {
+    const { apiVersion, kind, metadata } = await source.get(name);
+    return `ownerReferences: [${JSON.stringify({ apiVersion, kind, name: metadata.name, uid: metadata.uid, controller })}]`;
+  };
+  await source.create(
+    configMap('owned', '1', '', await ownedBy('Gadget.example.com app/one', false)) +
+      configMap('generated', '1', '', await ownedBy('Deployment app/web', true)),
+    'app',
+  );
+  const now = new Date().toISOString().replace(/\.\d+/, '');
+  const conditions = ['SuccessCriteriaMet', 'Complete'].map((type) => ({ type, status: 'True' }));
+  const status = { conditions, startTime: now, completionTime: now, succeeded: 1 };
+  const job = await source.get('Job app/finished');
+  const jobs = { apiVersion: 'batch/v1', kind: 'Job', plural: 'jobs/finished', namespaced: true };
+  await source.api.patch(jobs, { ...job, metadata: { namespace: 'app', name: 'status' } }, { status });
+  // Once this webhook exists, the zone accepts no ConfigMap in a namespace with the label.
+  const webhook = yamlOf(
+    'ValidatingWebhookConfiguration admissionregistration.k8s.io/v1',
+    'guard',
+    `webhooks: [{ name: guard.example.com, admissionReviewVersions: [v1], sideEffects: None,
+      clientConfig: { service: { name: absent, namespace: app } }, namespaceSelector: { matchLabels: { guarded: "yes" } },
+      rules: [{ apiGroups: [""], apiVersions: [v1], resources: [configmaps], operations: [CREATE] }] }]`,
+  );
+  await source.patch('Namespace app', { metadata: { labels: { guarded: 'yes' } } });
+  await source.create(webhook);
+  const { spec: web } = await source.get('Service app/web');
+  const taken = `spec: { type: NodePort, clusterIP: ${valueAt(web, 'clusterIP') as string}, ports: [{ port: 1, nodePort: ${listAt(web, 'ports')[1]?.['nodePort'] as number} }] }`;
+  await other.create(yamlOf('Service', 'squatter', taken), 'default');
+
+  const plan = await restore(await backUp({ isOtherZone: true }));
+
+  assert.equal(plan.created.first.at(0), 'CustomResourceDefinition gadgets.example.com');
+  assert.equal(plan.created.first.at(-1), 'ValidatingWebhookConfiguration guard');
+  assert.equal(await valueOf(other, 'ConfigMap default/mine'), '1');
+  const gadget = await other.get('Gadget.example.com app/one');
+  assert.deepEqual(gadget['spec'], { id: 9_007_199_254_740_993n, size: 3 });
+  assert.equal(
+    (await other.get('ConfigMap app/owned')).metadata.ownerReferences?.[0]?.uid,
+    gadget.metadata.uid,
+  );
+  assert.equal(listAt(await other.get('Service app/web'), 'spec', 'ports')[0]?.['nodePort'], 30080);
+  assert.equal(valueAt(await other.get('Service app/headless'), 'spec', 'clusterIP'), 'None');
+  assert.equal(valueAt(await other.get('Pod app/bare'), 'spec', 'nodeName'), undefined);
+  assert.equal((await other.get('Secret app/token'))['data'], undefined);
+  await other.get('Job app/running');
+  assert.deepEqual(skippedBecause(plan, /finished/), ['Job app/finished']);
+  assert.deepEqual(skippedBecause(plan, /their controller/), ['ConfigMap app/generated']);
+  for (const name of ['Job app/finished', 'ConfigMap app/generated', 'ConfigMap default/of-service'])
+    assert.equal(await other.find(name), undefined, name);
+});
+
+test('a namespace is restored in its own zone, and what exists only there stays', async () => {
+  await fill(
+    'shop',
+    ...['deleted', 'changed', 'same'].map((name) => configMap(name, 'old')),
+    yamlOf('Secret', 'db', `stringData: { value: ${PASSWORD} }`),
+    yamlOf('Service', 'web', 'spec: { ports: [{ port: 80 }] }'),
+  );
+  const backup = await backUp({ namespace: 'shop' });
+  await source.remove(['ConfigMap shop/deleted', 'Secret shop/db']);
+  await source.patch('ConfigMap shop/changed', { data: { value: 'new', added: 'new' } });
+  await source.patch('Service shop/web', { spec: { ports: [{ port: 8080 }] } });
+  await source.patch('ConfigMap default/mine', { data: { value: '2' } });
+  await source.create(configMap('later', 'new'), 'shop');
+  const service = await source.get('Service shop/web');
+
+  const plan = await restore(backup);
+
+  assert.deepEqual(plan.created.first, ['Secret shop/db', 'ConfigMap shop/deleted']);
+  assert.deepEqual(plan.overwritten.first, ['ConfigMap shop/changed', 'Service shop/web']);
+  assert.deepEqual(plan.unchanged.first, ['Namespace shop', 'ConfigMap shop/same']);
+  assert.deepEqual((await source.get('ConfigMap shop/changed'))['data'], { value: 'old' });
+  assert.equal(await valueOf(source, 'Secret shop/db'), btoa(PASSWORD));
+  assert.equal(await valueOf(source, 'ConfigMap shop/later'), 'new');
+  assert.equal(await valueOf(source, 'ConfigMap default/mine'), '2');
+  assert.partialDeepStrictEqual(await source.get('Service shop/web'), {
+    metadata: { uid: service.metadata.uid },
+    spec: { clusterIP: valueAt(service, 'spec', 'clusterIP'), ports: [{ port: 80 }] },
+  });
+});
+
+test('an object whose immutable field differs is replaced, unless that could destroy data', async () => {
+  const versions = (version: string) => [
+    configMap('frozen', version, 'immutable: true'),
+    workload('Deployment', 'web', version),
+    workload('StatefulSet', 'db', version),
+  ];
+  await fill('frozen', ...versions('old'));
+  const backup = await backUp({ namespace: 'frozen' });
+  await source.remove(['ConfigMap frozen/frozen', 'Deployment frozen/web', 'StatefulSet frozen/db']);
+  await source.create(versions('new').join(''), 'frozen');
+
+  const plan = await restore(backup);
+
+  assert.deepEqual(plan.replaced.first, ['ConfigMap frozen/frozen', 'Deployment frozen/web']);
+  assert.deepEqual(skippedBecause(plan, /immutable/), ['StatefulSet frozen/db']);
+  assert.equal(await valueOf(source, 'ConfigMap frozen/frozen'), 'old');
+});
+
+test('a claim gets its retained volume back in its own zone, and a new one elsewhere', async () => {
+  const storage = 'accessModes: [ReadWriteOnce], storageClassName: gp3';
+  const claim = (name: string) =>
+    yamlOf(
+      'PersistentVolumeClaim',
+      name,
+      `spec: { ${storage}, volumeName: ${name}, resources: { requests: { storage: 1Gi } } }`,
+      'annotations: { pv.kubernetes.io/bind-completed: "yes" }',
+    );
+  const volume = (name: string, policy: string) =>
+    yamlOf(
+      'PersistentVolume',
+      name,
+      `spec: { ${storage}, capacity: { storage: 1Gi }, persistentVolumeReclaimPolicy: ${policy},
+      csi: { driver: ebs.csi.aws.com, volumeHandle: vol-${name} }, claimRef: { namespace: data, name: ${name}, uid: old } }`,
+    );
+  const policies = { released: 'Retain', forgotten: 'Retain', deleted: 'Delete' };
+  await fill(
+    'data',
+    ...Object.entries(policies).flatMap(([name, policy]) => [volume(name, policy), claim(name)]),
+  );
+  const [own, foreign] = [
+    await backUp({ namespace: 'data' }),
+    await backUp({ namespace: 'data', isOtherZone: true }),
+  ];
+  const claims = Object.keys(policies).map((name) => `PersistentVolumeClaim data/${name}`);
+  await source.remove([...claims, 'PersistentVolume forgotten', 'PersistentVolume deleted']);
+  const volumesOf = (cluster: TestCluster) =>
+    Promise.all(claims.map(async (name) => valueAt(await cluster.get(name), 'spec', 'volumeName')));
+
+  const plan = await restore(own);
+  assert.deepEqual(plan.emptyClaims.first, ['PersistentVolumeClaim data/deleted']);
+  assert.deepEqual(await volumesOf(source), ['released', 'forgotten', undefined]);
+  for (const name of ['released', 'forgotten'])
+    assert.deepEqual(valueAt(await source.get(`PersistentVolume ${name}`), 'spec', 'claimRef'), {
+      namespace: 'data',
+      name,
+    });
+
+  assert.equal((await restore(foreign)).emptyClaims.count, 3);
+  assert.deepEqual(await volumesOf(other), [undefined, undefined, undefined]);
+  assert.equal(await other.find('PersistentVolume released'), undefined);
+});
+
+test("the zone file's resources come back only in their own zone, and only if they are missing", async () => {
+  const object = (name: string, value: string) => ({
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name },
+    data: { value },
+  });
+  const applyIn = (cluster: TestCluster) =>
+    createKubernetesObjectClient(cluster.access.kubernetes, signal).apply;
+  await fill('charts', yamlOf('Secret', 'webhook-cert', 'stringData: { value: old }'));
+  for (const name of ['lost', 'edited']) await applyIn(source)(object(name, 'old'), 'charts');
+  const [own, foreign] = [
+    await backUp({ namespace: 'charts' }),
+    await backUp({ namespace: 'charts', isOtherZone: true }),
+  ];
+  await source.remove(['ConfigMap charts/lost']);
+  await applyIn(source)(object('edited', 'new'), 'charts');
+
+  assert.deepEqual((await restore(own)).created.first, ['ConfigMap charts/lost']);
+  assert.equal(await valueOf(source, 'ConfigMap charts/edited'), 'new');
+  assert.deepEqual(managersOf(await source.get('ConfigMap charts/lost')), ['zonewright']);
+
+  await other.create(
+    yamlOf('Namespace', 'charts') + yamlOf('Secret', 'webhook-cert', 'stringData: { value: own }'),
+    'charts',
+  );
+  const { apiVersion, kind, spec } = await source.get('Deployment app/web');
+  await applyIn(other)({ apiVersion, kind, spec, metadata: { name: 'controller' } }, 'charts');
+  const plan = await restore(foreign);
+  assert.deepEqual(skippedBecause(plan, /zone file/), [
+    'ConfigMap charts/edited',
+    'ConfigMap charts/lost',
+    'Secret charts/webhook-cert',
+  ]);
+});
+
+test('an isolated restore leaves out or disarms whatever points at the cloud', async () => {
+  const dns = 'annotations: { external-dns.alpha.kubernetes.io/hostname: shop.example.com, team: a }';
+  await fill(
+    'drill',
+    yamlOf(
+      'Service',
+      'web',
+      'spec: { type: LoadBalancer, externalTrafficPolicy: Local, loadBalancerSourceRanges: [10.0.0.0/8], ports: [{ port: 80, nodePort: 30081 }] }',
+      dns,
+    ),
+    yamlOf(
+      'CronJob batch/v1',
+      'bill',
+      `spec: { schedule: "@daily", jobTemplate: { spec: { ${podTemplate('bill', 'restartPolicy: Never')} } } }`,
+    ),
+    yamlOf(
+      'PersistentVolumeClaim',
+      'data',
+      'spec: { accessModes: [ReadWriteOnce], volumeName: v, resources: { requests: { storage: 1Gi } } }',
+    ),
+    workload('Deployment', 'web'),
+    yamlOf(
+      'Ingress networking.k8s.io/v1',
+      'web',
+      'spec: { defaultBackend: { service: { name: web, port: { number: 80 } } } }',
+    ),
+    yamlOf('Gadget example.com/v1', 'bucket'),
+    yamlOf('Job batch/v1', 'mail', `spec: { ${podTemplate('mail', 'restartPolicy: Never')} }`),
+    yamlOf('Secret', 'aws', 'stringData: { id: AKIAIOSFODNN7EXAMPLE }'),
+    workload('Deployment', 'dns', 'dns', '', 'registry.k8s.io/external-dns/external-dns:v0.15.0'),
+    workload('DaemonSet', 'agent', 'agent', 'hostNetwork: true'),
+  );
+
+  const plan = await restore(await backUp({ namespace: 'drill', isOtherZone: true, isolated: true }));
+
+  assert.deepEqual(plan.created.first, [
+    'Namespace drill',
+    'PersistentVolumeClaim drill/data',
+    'Service drill/web',
+    'CronJob drill/bill',
+    'Deployment drill/web',
+  ]);
+  const service = await other.get('Service drill/web');
+  assert.equal(valueAt(service, 'spec', 'type'), 'ClusterIP');
+  assert.deepEqual(Object.keys(service.metadata.annotations ?? {}), ['team', 'zonewright.dev/restored-by']);
+  assert.equal(valueAt(await other.get('CronJob drill/bill'), 'spec', 'suspend'), true);
+  const claim = await other.get('PersistentVolumeClaim drill/data');
+  assert.equal(fieldsAt(claim, 'spec')['volumeName'], undefined);
+  assert.equal(claim.metadata.annotations?.['zonewright.dev/recreatable'], 'true');
+});
+
+test('objects of an API that the zone does not serve are skipped by name', async () => {
+  await source.create(definition('Widget'));
+  await fill('widgets', yamlOf('Widget example.com/v1', 'one'));
+  const plan = await restore(await backUp({ namespace: 'widgets', isOtherZone: true }));
+  assert.deepEqual(skippedBecause(plan, /does not serve/), ['Widget.example.com widgets/one']);
+});
+
+test('only the approved writes are made, and the hash changes with them', async () => {
+  await fill(
+    'racing',
+    ...['deleted', 'same'].map((name) => configMap(name, 'old')),
+    yamlOf('ServiceAccount', 'default', 'imagePullSecrets: [{ name: registry }]'),
+  );
+  const backup = await backUp({ namespace: 'racing' });
+  await source.remove(['ConfigMap racing/deleted', 'ServiceAccount racing/default']);
+  const plan = await planOf(backup);
+  assert.equal((await planOf(backup)).hash, plan.hash);
+  await source.patch('ConfigMap racing/same', { data: { value: 'new' } });
+  assert.notEqual((await planOf(backup)).hash, plan.hash);
+  await source.create(configMap('deleted', 'new') + yamlOf('ServiceAccount', 'default'), 'racing');
+
+  const { failed } = await write(backup, plan);
+
+  assert.deepEqual(failed.first, [
+    'ConfigMap racing/deleted (it was created after the plan was made, and is not overwritten)',
+  ]);
+  for (const name of ['deleted', 'same'])
+    assert.equal(await valueOf(source, `ConfigMap racing/${name}`), 'new');
+  assert.deepEqual((await source.get('ServiceAccount racing/default'))['imagePullSecrets'], [
+    { name: 'registry' },
+  ]);
+  await assert.rejects(
+    write(await backUp({ namespace: 'shop' }), plan),
+    /differ from those that were planned/,
+  );
+});
+
+test('a restore stops when it loses the zone lock, and the next attempt writes only the rest', async () => {
+  await fill('resumed', ...Array.from({ length: 300 }, (_, at) => configMap(`map-${at}`, 'old')));
+  const backup = await backUp({ namespace: 'resumed', isOtherZone: true });
+  const plan = await planOf(backup);
+  assert.equal(plan.created.count, 301);
+  assert.ok(JSON.stringify(plan).length < 5_000);
+  let allowed = 0;
+  const allowing = (most: number) => async () => {
+    if (allowed >= most) throw new Error('fenced');
+    allowed += 1;
+  };
+  await assert.rejects(
+    withMutationGuard(allowing(100), () => write(backup, plan, 'same.1')),
+    /fenced/,
+  );
+  const { core } = connectKubernetes(other.access.kubernetes, signal);
+  const written = async () => (await core.listNamespacedConfigMap({ namespace: 'resumed' })).items.length;
+  // The last permitted requests may still be in flight.
+  while ((await written()) < 99) await sleep(50);
+  await other.patch('ConfigMap resumed/map-0', { data: { value: 'changed by its application' } });
+
+  const outcome = await withMutationGuard(allowing(Infinity), () => write(backup, plan, 'same.1'));
+
+  assert.deepEqual(outcome, { created: 301, overwritten: 0, failed: { count: 0, first: [] } });
+  assert.equal(allowed, 301);
+});
+
+test('a refused object is reported without its content, and does not stop the others', async () => {
+  await fill('strict', configMap('fine', '1'), yamlOf('Secret', 'db', `stringData: { value: ${PASSWORD} }`));
+  const admission = 'admissionregistration.k8s.io/v1';
+  await other.create(
+    yamlOf(
+      `ValidatingAdmissionPolicy ${admission}`,
+      'quoting',
+      `spec: { validations: [{ expression: "false", messageExpression: "'not ' + object.data.value" }],
+      matchConstraints: { resourceRules: [{ apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [db], operations: [CREATE] }] } }`,
+    ) +
+      yamlOf(
+        `ValidatingAdmissionPolicyBinding ${admission}`,
+        'quoting',
+        'spec: { policyName: quoting, validationActions: [Deny] }',
+      ),
+  );
+  const backup = await backUp({ namespace: 'strict', isOtherZone: true });
+  const { type, wanted } = backup.candidates.find(({ name }) => name === 'Secret strict/db') ?? assert.fail();
+  const probe = { ...wanted, metadata: { name: 'db', namespace: 'default' } };
+  // The policy takes effect after a moment.
+  for (let message = ''; !message.includes(btoa(PASSWORD));)
+    message = await other.api.create(type, probe, { dryRun: true }).then(() => '', String);
+
+  assert.deepEqual(await write(backup, await planOf(backup)), {
+    created: 2,
+    overwritten: 0,
+    failed: { count: 1, first: ["Secret strict/db (422 Invalid: ValidatingAdmissionPolicy 'quoting')"] },
+  });
+});
+
+test('an unknown namespace and one that is still being deleted are refused', async () => {
+  await assert.rejects(backUp({ namespace: 'shpo' }), /namespace "shpo": the backup has only .*default, /);
+  await fill('leaving', configMap('one', '1'));
+  const backup = await backUp({ namespace: 'leaving' });
+  await source.remove(['Namespace leaving'], { finish: false });
+  await assert.rejects(planOf(backup), /namespace "leaving": it is still being deleted/);
+  assert.deepEqual((await backUp({ namespace: 'leaving' })).candidates, []);
+});
