@@ -19,10 +19,10 @@ export { promoteZone as PromoteZone } from './zone/promote-zone.ts';
 export {
   inspectUserObjects as ListUserObjects,
   planObjectRestore as PlanObjectRestore,
-} from './objects/inspect.ts';
+} from './etcd/inspect-objects.ts';
 export { recoverZone as RecoverZone } from './recovery/recover-zone.ts';
 export { recoveryDrill as RecoveryDrill } from './recovery/recovery-drill.ts';
-export { restoreObjects as RestoreObjects } from './objects/restore-objects.ts';
+export { restoreObjects as RestoreObjects } from './etcd/restore-objects.ts';
 export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-service-update.ts';
 export { labelNode as LabelNode } from './node/label-node.ts';
 export { grantAccess as LetIn } from './zone/grant-access.ts';

@@ -149,7 +149,13 @@ async function startZone(number: number) {
   };
   const permits = createZoneLockCheckCache(createFencingTokenReader(s3, bucket));
   await startBorderWorker(zone, createZoneActivities(access, { ...SETTINGS, permits }));
-  return { ...connectKubernetes(server.access, signal), manifest, store, report, scratch: etcd.scratch.folder };
+  return {
+    ...connectKubernetes(server.access, signal),
+    manifest,
+    store,
+    report,
+    scratch: etcd.scratch.folder,
+  };
 }
 
 before(async () => {
@@ -256,7 +262,11 @@ test('bad requests are refused before an operation starts', async () => {
   await refused('--namespace Shop --yes', 2, /--namespace.*"Shop"/s);
   await refused('--namespace shpo --yes', 3, /"shpo": the backup has only default, .*, shop/);
   await target.report('0.2.0');
-  await refused('--namespace shop --yes', 3, /border-0 runs zonewright 0\.2\.0, .*"zonewright migrate zone04"/);
+  await refused(
+    '--namespace shop --yes',
+    3,
+    /border-0 runs zonewright 0\.2\.0, .*"zonewright migrate zone04"/,
+  );
   await target.report(ZONEWRIGHT_VERSION);
   const { spec } = target.manifest;
   await target.store({ spec: { ...spec, kubernetes: { ...spec.kubernetes, version: '1.35.0' } } });

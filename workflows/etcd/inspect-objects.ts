@@ -9,7 +9,7 @@ import type { UserObjects } from '../../domain/objects/summary.ts';
 import { objectRestoreRequest } from '../../domain/operations/objects.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { checkSource, withBackupOnBorder } from './source.ts';
+import { checkSource, withBackupOnBorder } from './object-source.ts';
 
 /** Fails the workflow on bad input. Temporal would retry any other error as a bug. */
 function parseInput<S extends z.ZodType>(schema: S, raw: unknown, type: string): z.output<S> {

@@ -15,12 +15,12 @@ import { skippedCount, type ObjectRestorePlan } from '../../domain/objects/plan.
 import type { ObjectSource } from '../../domain/objects/source.ts';
 import { objectListText, type ObjectList, type RestoreObjectsResult } from '../../domain/objects/summary.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { exemptBackupFromRollback, takeBackup } from '../etcd/etcd-backup-restore.ts';
-import { requireActiveZone, verifyBackupByRestoring } from '../etcd/proof.ts';
+import { exemptBackupFromRollback, takeBackup } from './etcd-backup-restore.ts';
+import { requireActiveZone, verifyBackupByRestoring } from './proof.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { checkSource, withBackupOnBorder } from './source.ts';
+import { checkSource, withBackupOnBorder } from './object-source.ts';
 
 type Input = InputOf<'RestoreObjects'>;
 
