@@ -54,7 +54,10 @@ export const loseBucketAndKey = (): Promise<void> =>
 function setReplica(replica: ReplicaSettings | undefined): void {
   const file = sandboxContextFile(sandboxHome());
   const context = JSON.parse(readFileSync(file, 'utf8')) as ContextFile;
-  writePrivateJson(file, { ...context, store: { ...context.store, replica } });
+  writePrivateJson(file, {
+    ...context,
+    store: { bucket: context.store.bucket, ...(replica && { replica }) },
+  });
 }
 
 /** Workers read the context when they start. */
