@@ -2,9 +2,15 @@ import { CreateBucketCommand, type S3Client } from '@aws-sdk/client-s3';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createReadStream, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { uploadStream } from '../../activities/cloud/store/upload.ts';
+import { putObject } from '../../activities/cloud/store/objects.ts';
+import { encryptionConfigurationFor } from '../../activities/pki/secrets-encryption.ts';
+import { generateKey } from '../../agents/host/key-pairs.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { startApiServer } from '../../test/activities/api-server-fixture.ts';
+import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../../test/activities/etcd-fixture.ts';
 import { REGION, startS3 } from '../../test/sandbox/aws-proxy-fixture.ts';
@@ -45,26 +51,45 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
     requestTimeoutMs: 120_000,
   };
   const { s3 } = createAwsClients(store);
+  const encryption = encryptionConfigurationFor(await generateKey());
+  const apiServer = await startApiServer(etcd, encryption);
   try {
     const bucket = 'backup-bench';
     await s3.send(new CreateBucketCommand({ Bucket: bucket }));
+    const manifest = manifestOfZone(bucket);
+    const name = { bucket, key: manifestKey(manifest.zone) };
+    await putObject(s3, name, JSON.stringify(manifest), undefined, new AbortController());
     for (let n = 0; n < megabytes; n++) await etcd.client.put(`key-${n}`).value(randomBytes(1_000_000));
     for (let round = 1; round <= repeat; round++) {
       measureBackup(figures, {
         access: etcd.access,
         store,
         scratch: etcd.scratch,
+        apiServer: { access: apiServer.access, path: apiServer.path, encryption },
         bucket,
+        zone: manifest.zone,
         backup: `backup-${round}`,
       });
       await measureEtcdctl(figures, s3, etcd, bucket, round);
       say(`${round} of ${repeat}`);
     }
   } finally {
+    await apiServer.stop();
     await server.stop();
     await etcd.stop();
   }
   return figures.all();
+}
+
+/** The recovery set looks for this zone's CAs, which takes as many requests as if they existed. */
+function manifestOfZone(bucket: string): ZoneManifest {
+  const manifest = activeZone();
+  const { zone } = manifest;
+  const made = manifest.made.map((entry) => {
+    const plan = { bucket, prefix: `zones/${zone}/pki`, profile: basename(entry.step), zone };
+    return entry.kind === 'authority' ? { ...entry, plan } : entry;
+  });
+  return { ...manifest, made };
 }
 
 function measureBackup(figures: Measurements, task: BackupTask) {

@@ -61,10 +61,11 @@ const TABLES: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ],
   ],
   'etcd backups': [
-    ['backup', 'state', 'revision', 'keys', 'size', 'age', 'proof (UTC)', 'kept by'],
+    ['backup', 'state', 'recovery set', 'revision', 'keys', 'size', 'age', 'proof (UTC)', 'kept by'],
     [
       '2026-11-22T17-37-25Z',
       'proven',
+      'yes',
       '81234',
       '1204',
       '4.1 MB',

@@ -187,5 +187,6 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
     left: [BACKUP],
   },
   { when: 'it is aborted while the snapshot is streamed', aborted: 'etcd.snapshot', then: 'Aborted' },
+  { when: 'it is aborted while the key is delivered', aborted: 'backup.deliverKey', then: 'Aborted' },
   { when: 'it is cancelled during the proof', cancelled: 'etcd.prove', then: 'Aborted' },
 ]);

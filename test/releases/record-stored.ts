@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { stringify } from 'yaml';
 import { z } from 'zod';
+import { recoverySetMutations } from '../../activities/etcd/recovery-set-mutations.ts';
 import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
 import {
   environmentMutations,
@@ -106,6 +107,7 @@ export async function recordStoredSamples(folder: string, histories?: string): P
     await recordFence(recording);
     await recordBackup(recording);
     await recordServices(recording, folder);
+    await recordRecoverySet(recording);
     await recordEnvironment(recording);
     await recordMachines(recording);
     await recordImage(recording, folder);
@@ -209,6 +211,11 @@ async function recordBackup({ cloud: { clients }, bucket, manifest, run }: Recor
   await updateRetentionRecord(s3BackupStore(clients.s3, bucket, signal), manifest.zone, (record) =>
     withBackupPinned(withRetentionRules(record, { daily: 14 }), plan.claim.backup, pin),
   );
+}
+
+async function recordRecoverySet({ cloud, bucket, manifest: { zone }, run }: Recording): Promise<void> {
+  const { plan } = run('EtcdBackupRestore').inputOf<{ plan: PlanOf<'etcd-backup'> }>('etcd-backup.create');
+  await recoverySetMutations(cloud.clients)['backup.collect']({ bucket, zone, backup: plan.claim.backup });
 }
 
 /** Applied beside `examples/services.yml`, for attributes that the example does not have. */
@@ -365,6 +372,7 @@ const README = `# Stored samples
 | sample | how it was made |
 | --- | --- |
 | manifest, backup, snapshot, proof, operation record, environment | the release's activities, called with the inputs in its recorded histories |
+| recovery set | its activity, from the other samples |
 | plan, \`machine/\` (machine.json) | its planner, from the zone specification in the history of CreateZone |
 | sealed keys, signing requests, certificates | its CA handler, its agent's request code and its signer, for one machine of each role |
 | services, revisions, sent services, definitions in \`discovery.json\` | its planner and activities, from \`services.yml\` |

@@ -13,6 +13,7 @@ import {
   proofRecordSchema,
   snapshotRecordSchema,
 } from '../../domain/etcd/backup.ts';
+import { recoverySetSchema } from '../../domain/etcd/recovery-set.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
 import { externalHostInvitationSchema } from '../../domain/hosts.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
@@ -30,6 +31,7 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   fence: [/\/fence\.json$/, lockStateSchema],
   backup: [/\/backup\.json$/, backupStartRecordSchema],
   snapshot: [/\/snapshot\.json$/, snapshotRecordSchema],
+  'recovery set': [/\/recovery\.json$/, recoverySetSchema],
   proof: [/\/proofs\//, proofRecordSchema],
   retention: [/\/retention\.json$/, retentionRecordSchema],
   services: [/\/services\.json$/, servicesRecordSchema],

@@ -16,6 +16,7 @@ import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { readZoneWatchSettings } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/cloud/store/services.ts';
+import { collectRecoverySet } from '../../activities/etcd/recovery-set-mutations.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
@@ -23,6 +24,7 @@ import { listImages } from '../../clients/images/catalog.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { manifestOfRecoverySet, servicesOfRecoverySet } from '../../domain/etcd/recovery-set.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
@@ -146,6 +148,25 @@ for (const release of releases) {
         backup,
       );
       assert.equal(snapshot.revision, snapshot.nonce?.revision);
+    });
+
+    test('a new backup of its zone gets a recovery set with every CA and service', async () => {
+      const set = await collectRecoverySet(
+        cloudWith(samples).clients.s3,
+        { bucket, zone, backup: 'b' },
+        signal,
+      );
+      const isKey = (key: string): boolean => key.endsWith('/key.sealed');
+      assert.deepEqual(
+        set.documents.filter(({ key, sealed }) => isKey(key) && sealed).map(({ key }) => `store/${key}`),
+        [...samples.keys()].filter(isKey).toSorted((a, b) => a.localeCompare(b)),
+      );
+      assert.deepEqual(set.missing, []);
+      assert.deepEqual(manifestOfRecoverySet(set), manifestIn(samples));
+      const { services } = JSON.parse(samples.get(`store/zones/${zone}/services.json`) ?? '') as {
+        services: object;
+      };
+      assert.deepEqual(Object.keys(servicesOfRecoverySet(set).services), Object.keys(services));
     });
 
     test('an unchanged services.yml plans no change', async () => {

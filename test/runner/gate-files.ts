@@ -13,6 +13,7 @@ export const GATE_FILES = {
     'test/activities/load-balancer.test.ts': 0.8,
     'test/activities/worker-policies.test.ts': 0.3,
     'test/activities/replica.test.ts': 1.2,
+    'test/activities/recovery-set.test.ts': 0.5,
     'test/activities/resource-secrets.test.ts': 0.5,
     'test/activities/resources-parity.test.ts': 0.6,
     'test/activities/second-opinion.test.ts': 0.5,

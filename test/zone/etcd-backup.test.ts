@@ -2,15 +2,18 @@
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { readRecoverySet } from '../../activities/cloud/store/recovery-sets.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { backupKeys } from '../../domain/etcd/backup.ts';
+import { encryptionKeyOfRecoverySet, manifestOfRecoverySet } from '../../domain/etcd/recovery-set.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { good, json, run } from '../system/cli.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
+const CACHE = '/var/cache/zonewright-worker';
 const SCHEDULE = `backup-${ZONE}`;
 interface Done {
   readonly operation: string;
@@ -42,10 +45,24 @@ suite('backups of a zone', () => {
     const checks = listed.proofs[0]?.checks.map(({ check, outcome }) => [check.split(' ')[0], outcome]);
     assert.deepEqual(
       checks,
-      ['size', 'SHA-256', 'revision', 'nonce', 'keys', 'HashKV'].map((check) => [check, 'same']),
+      ['size', 'SHA-256', 'revision', 'nonce', 'keys', 'HashKV', 'Secret'].map((check) => [check, 'same']),
     );
-    assert.equal((await inside(border, 'ls', '/var/cache/zonewright-worker')).trim(), '');
-    assert.doesNotMatch(await inside(border, 'ps', '-eo', 'args'), /etcd --name=proof/);
+    assert.equal((await inside(border, 'ls', CACHE)).trim(), '');
+    assert.doesNotMatch(await inside(border, 'ps', '-eo', 'args'), /etcd --name=proof|kube-apiserver/);
+  });
+
+  test("a backup has a complete recovery set, whose key decrypted the proof's Secret", async () => {
+    const listed = (await backups()).find(({ backup }) => backup === first) ?? assert.fail();
+    assert.equal(listed.hasRecoverySet, true);
+    assert.match(listed.proofs[0]?.checks.at(-1)?.text ?? '', /decrypted with the recovery set's key/);
+    const context = loadContext('sandbox');
+    const location = { bucket: context.store.bucket, folder: listed.folder };
+    const set = await withAws(context, ({ s3 }) =>
+      readRecoverySet(s3, location, AbortSignal.timeout(60_000)),
+    );
+    assert.ok(set && encryptionKeyOfRecoverySet(set));
+    assert.deepEqual([manifestOfRecoverySet(set).zone, set.missing], [ZONE, []]);
+    assert.doesNotMatch(JSON.stringify(set), /PRIVATE KEY/);
   });
 
   test('a schedule takes backups without approval, and retention keeps the newest proven one', async () => {
@@ -82,6 +99,23 @@ suite('backups of a zone', () => {
     );
     await good('schedule', 'resume', SCHEDULE);
     assert.equal((await run('schedule', 'resume', SCHEDULE)).code, 3);
+  });
+
+  test('a backup whose proof finds no disk space is kept as unproven, and can be proven later', async () => {
+    // A small file system over the cache directory, because filling the border's disk would fill the host's.
+    await inside(border, 'mount', '-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', CACHE);
+    await inside(border, 'chown', 'zonewright:', CACHE);
+    const failed = await run('etcd', 'backup', ZONE, '--yes', '--on-failure', 'roll-back', '--json').finally(
+      () => inside(border, 'umount', CACHE),
+    );
+    assert.equal(failed.code, 1);
+    assert.match(failed.stdout, /bytes of disk space are needed.*is kept as unproven/);
+    const [kept] = await backups();
+    assert.deepEqual([kept?.state, kept?.hasRecoverySet], ['unproven', true]);
+    await good('etcd', 'prove', ZONE, kept?.backup ?? '');
+    assert.equal((await backups())[0]?.state, 'proven');
+    // Retention leaves one proven backup, which the next test damages.
+    await good('etcd', 'backup', ZONE, '--yes');
   });
 
   test('a damaged backup fails its proof and cannot be restored', async () => {
