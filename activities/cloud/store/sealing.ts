@@ -99,7 +99,7 @@ export async function decryptWithKms(
 }
 
 /** Names of the KMS errors for a key that is deleted, scheduled for deletion or disabled. */
-const UNUSABLE_KEY = ['NotFoundException', 'KMSInvalidStateException', 'DisabledException'];
+const UNUSABLE_KEY = ['NotFound', 'KMSInvalidState', 'Disabled'];
 
 /** Awaits a KMS call. If its key is unusable, the error says how to recover. */
 export async function explainUnusableKey<T>(call: Promise<T>, action: string, key: string): Promise<T> {
