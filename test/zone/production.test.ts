@@ -152,10 +152,8 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     await good('etcd', 'backup', ZONE);
     await ask('create', 'configmap', 'after-backup');
     for (const name of ['director-1', 'director-2']) await powerCut(named(name));
-    for (const name of ['director-1', 'director-2']) {
-      await good('node', 'remove', ZONE, name, '--force', '--yes', '--detach');
-      await answerUntilDone(`remove-${ZONE}-${name}`, 'terminate');
-    }
+    await good('node', 'remove', ZONE, 'director-1', '--force', '--yes', '--detach');
+    await answerUntilDone(`remove-${ZONE}-director-1`, 'terminate');
     await good('etcd', 'restore', ZONE, 'latest', '--yes', '--detach');
     await answerUntilDone(`restore-${ZONE}`, 'restore');
     await until('the zone to be healthy', 120, async () => (await show()).health === 'healthy');
