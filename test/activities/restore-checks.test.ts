@@ -1,5 +1,4 @@
 /** The checks that refuse a restore before it stops anything. */
-import { DeregisterImageCommand, RegisterImageCommand } from '@aws-sdk/client-ec2';
 import { DeleteObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
@@ -57,15 +56,14 @@ async function putProven(bucket: string, change: Partial<SnapshotRecord>): Promi
 
 /** Creates a zone store with a zone, its image and a proven backup. */
 async function createStore(bucketName: string) {
-  const { s3, ec2 } = cloud.clients;
+  const { s3 } = cloud.clients;
   const bucket = await cloud.bucket(bucketName);
-  const { ImageId: imageId } = await ec2.send(new RegisterImageCommand({ Name: bucketName }));
-  await putManifest(bucket, { imageId });
+  await putManifest(bucket, { imageId: cloud.front.sourceImageId });
   const stored = await uploadStream(s3, { bucket, key: snapshot.key }, Readable.from([DATA]), { signal });
   await putProven(bucket, stored);
   const check = () =>
     inActivity(() => restoreQueries(cloud.clients)['restore.check']({ bucket, zone, backup: name }));
-  return { bucket, imageId, stored, check };
+  return { bucket, stored, check };
 }
 
 const refusal = (message: RegExp) => ({ type: 'InvalidInput', nonRetryable: true, message });
@@ -90,13 +88,13 @@ test('refuses a snapshot that is missing or differs from its proof, and accepts 
 });
 
 test('refuses a backup of a newer Kubernetes and a deregistered image, but not a damaged recovery set', async () => {
-  const { bucket, imageId, check } = await createStore('versions');
+  const { bucket, check } = await createStore('versions');
   const set = { ...claim, collectedAt: CREATED, kubernetesVersion: '1.99.0', documents: [], missing: [] };
   await put(bucket, keys.recoverySet, JSON.stringify(set));
   await assert.rejects(check(), refusal(/it was taken with Kubernetes 1\.99\.0/));
   await put(bucket, keys.recoverySet, '{');
   await check();
-  await cloud.clients.ec2.send(new DeregisterImageCommand({ ImageId: imageId }));
+  await putManifest(bucket, { imageId: 'ami-0123456789abcdef0' });
   await assert.rejects(check(), refusal(/image "ami-.*" is no longer available/));
 });
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { CreateSubnetCommand, CreateVpcCommand, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { prepareEtcdRestore } from '../../clients/requests/etcd-restore.ts';
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
@@ -38,7 +39,9 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     const put = (Key: string, document: unknown) =>
       cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }));
     const keys = backupKeys(folder);
-    await put(manifestKey('zone03'), { ...activeZone().manifest, createdAt: CREATED });
+    const world = activeZone();
+    const manifest = { ...world.manifest, createdAt: CREATED };
+    await put(manifestKey('zone03'), manifest);
     await put(keys.claim, claim);
     await put(keys.record, snapshot);
     await put(keys.proof('one'), proof('partly proven'));
@@ -59,7 +62,27 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     await put(servicesRecordKey('zone03'), { ...record, services: { db: at('11:00'), web: at('13:00') } });
     const { plan } = await prepare('1a2b3c4d');
     assert.match(plan, /^services +changed since the backup, .* or removed: web\n +unchanged: db$/m);
-    assert.match(plan, /^cannot be undone once the zone is healthy again: director-0 is deleted/m);
+    // The emulator does not know the manifest's instances, so they count as terminated.
+    assert.match(plan, /^borders +border-0: not working, replaced first/m);
+    assert.match(plan, /^warning +there is no safety backup/m);
+    assert.match(plan, /^replaces +director-0 \(i-\w+, terminated\)/m);
+    const { ec2 } = cloud.clients;
+    const CidrBlock = '172.16.0.0/24';
+    const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock }));
+    const { Subnet } = await ec2.send(new CreateSubnetCommand({ VpcId: Vpc?.VpcId, CidrBlock }));
+    const machines = { ImageId: cloud.front.sourceImageId, SubnetId: Subnet?.SubnetId };
+    const { Instances = [] } = await ec2.send(
+      new RunInstancesCommand({ ...machines, InstanceType: 't3.small', MinCount: 2, MaxCount: 2 }),
+    );
+    const live = ['border-0', 'director-0'].reduce(
+      (text, machine, index) =>
+        text.replaceAll(world.idOf(`machines/${machine}/instance`), Instances[index]?.InstanceId ?? ''),
+      JSON.stringify(manifest),
+    );
+    await put(manifestKey('zone03'), JSON.parse(live));
+    const swap = await prepare('1a2b3c4d');
+    assert.match(swap.plan, /^cannot be undone once the zone is healthy again: director-0 is deleted/m);
+    assert.equal(swap.input.recover, undefined);
     await put(servicesRecordKey('zone03'), 'damaged');
     assert.match((await prepare('1a2b3c4d')).plan, /^services +unknown/m);
     const refused = (message: RegExp) => (error: unknown) =>

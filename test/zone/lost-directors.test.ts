@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import type { EtcdRestoreResult } from '../../workflows/etcd/etcd-restore.ts';
+import { sample } from '../sampling.ts';
 import { good, run } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { OwnZone } from './own-zone.ts';
@@ -17,7 +18,12 @@ import {
 
 const DIRECTORS = ['director-0', 'director-1', 'director-2'];
 
-suite('a zone of three directors', { timeout: 1_800_000 }, () => {
+const DISKS = { 'root volumes': {}, 'etcd volumes': { 'director.etcdVolume': {} } };
+
+for (const [disks, settings] of sample('lost directors', Object.entries(DISKS), 1))
+  suite(`a zone of three directors with ${disks}`, { timeout: 1_800_000 }, () => declareTests(settings));
+
+function declareTests(settings: object): void {
   const zone = new OwnZone(14);
   const id = `restore-${zone.name}`;
   const restore = ['etcd', 'restore', zone.name, 'latest', '--yes', '--on-failure', 'roll-back'];
@@ -28,7 +34,7 @@ suite('a zone of three directors', { timeout: 1_800_000 }, () => {
   const machines = (names: readonly string[]) => Promise.all(names.map((name) => zone.machine(name)));
 
   before(async () => {
-    await zone.create({ 'director.count': 3 });
+    await zone.create({ 'director.count': 3, ...settings });
     await zone.serve(2);
     canaries = await createCanaries(zone);
     await good('etcd', 'backup', zone.name);
@@ -87,4 +93,4 @@ suite('a zone of three directors', { timeout: 1_800_000 }, () => {
     assert.deepEqual(borders, ['border-0']);
     assert.match((await good('migrate', zone.name)).stdout, /needs no migration/);
   });
-});
+}

@@ -164,10 +164,11 @@ export function directorsToStop({ old, recovery }: Directors): RestorePlan['old'
  * address, so a recovery uses its own token: an old member that is started again is then rejected as a stranger.
  */
 function restoringConfig(
-  { cluster, ...config }: MachineConfigInput,
+  config: MachineConfigInput,
   sha256: string,
   recovery: RecoveryPlan | undefined,
 ): MachineConfigInput {
+  const { cluster } = config;
   const suffix = recovery ? `-${sha256Hex(canonicalJson(recovery.directors)).slice(0, 8)}` : '';
   const etcd = { ...cluster.etcd, token: cluster.etcd.token + suffix, restore: { sha256 } };
   const discovery = { ...cluster.discovery, token: cluster.discovery.token + suffix };
