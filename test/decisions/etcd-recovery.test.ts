@@ -1,6 +1,7 @@
 /** EtcdRestore on zones that have several directors, or have lost directors and borders. */
 import assert from 'node:assert/strict';
 import type { StartInput } from '../../domain/operations.ts';
+import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -53,21 +54,21 @@ const assertOrder = ({ cloud: { changes } }: Run, ...calls: string[]) =>
     calls,
   );
 
-/** Returns the inputs of the child operations that were started, and terminates them. */
+/** Returns the inputs of the child operations that were started, once they have ended. */
 async function takeChildren(run: Run): Promise<StartInput<'NodeReplace'>[]> {
   const { events } = await run.handle.fetchHistory();
   const started = (events ?? []).flatMap(
     (one) => one.startChildWorkflowExecutionInitiatedEventAttributes ?? [],
   );
-  for (const { workflowId } of started) await run.terminateChild(workflowId ?? '');
+  for (const { workflowId } of started) await run.waitForChild(workflowId ?? '');
   return started.map(({ input: given }) =>
     JSON.parse(Buffer.from(given?.payloads?.[0]?.data ?? []).toString()),
   );
 }
 
 /** Keeps a child NodeReplace from changing the world before the case has been checked. */
-const CHILD_WAITS: Script = {
-  'plan.make': (request) => (request.type === 'NodeReplace' ? fails('NotYet') : DEFAULT_REPLY),
+const CHILD_FAILS: Script = {
+  'plan.make': (request) => (request.type === 'NodeReplace' ? fails('Conflict') : DEFAULT_REPLY),
 };
 
 const three = zoneOf(3);
@@ -131,13 +132,16 @@ for (const world of [three, zoneOf(3, { etcdVolume: {} })]) {
   const aborted = (during: string): Case<'EtcdRestore'> => ({
     when: `it is aborted during ${during}${world === three ? '' : ', with etcd volumes'}`,
     aborted: during,
-    answers: CHILD_WAITS,
+    answers: CHILD_FAILS,
     then: 'Aborted',
     gone: ['machines/director-2/certificates', 'machines/director-2/instance'],
     left: [SAFETY_BACKUP],
     check: async (run) => {
-      const [child] = await takeChildren(run);
-      assert.equal(child?.instanceId, world.idOf('machines/director-2/instance'));
+      const [child = assert.fail('no replacement was started')] = await takeChildren(run);
+      assert.equal(child.instanceId, world.idOf('machines/director-2/instance'));
+      const { manifest = assert.fail() } = run.cloud.world;
+      const { inSlot } = planMachineReplacement(manifest, { ...child, force: false }, nodeUserData);
+      assert.equal(inSlot === undefined, world === three);
       assert.deepEqual(refsOf(run.cloud.world), refsOf(world));
       for (const step of instances('director-0', 'director-1'))
         assert.equal(run.cloud.world.stateOf(world.idOf(step)), 'running');

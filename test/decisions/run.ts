@@ -118,9 +118,11 @@ export class Run {
     });
   }
 
-  /** Ends a child operation that outlives this one, so that it cannot disturb later cases. */
-  async terminateChild(workflowId: string): Promise<void> {
-    await this.#handleOf(workflowId).terminate();
+  /** Waits for a child operation that outlives this one, so that it cannot disturb later cases. */
+  async waitForChild(workflowId: string): Promise<void> {
+    await this.#handleOf(workflowId)
+      .result()
+      .catch(() => undefined);
   }
 
   /** Waits for the end. Returns the type and message of the failure, or the type `done` on success. */
