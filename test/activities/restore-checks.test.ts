@@ -130,7 +130,8 @@ test('refuses a CA that is missing, replaced or cannot be decrypted', async () =
   const sealed = JSON.parse((await readObject(s3, { bucket, key: Key }, signal))?.text ?? '');
   const dataKey = Buffer.alloc(128).toString('base64');
   await put(bucket, Key, JSON.stringify({ ...sealed, key: { ...sealed.key, dataKey } }));
-  await refused(/InvalidCiphertext/);
+  // KMS answers InvalidCiphertextException; the emulator, AccessDeniedException.
+  await refused(/InvalidCiphertext|AccessDenied/);
   await s3.send(new DeleteObjectCommand({ Bucket: bucket, Key }));
   await refused(/its certificate exists, its key does not/);
 });

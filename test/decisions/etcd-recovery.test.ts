@@ -6,7 +6,7 @@ import { planUpdate } from '../../domain/zone/operations/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { DEFAULT_REPLY, fails, type Script } from './cloud.ts';
-import { decisionTable, type Case } from './decisions.ts';
+import { decisionTable } from './decisions.ts';
 import type { Run } from './run.ts';
 import type { World } from './world.ts';
 import { activeZone } from './zones.ts';
@@ -127,29 +127,6 @@ decisionTable({ type, world: three, input }, [
   },
 ]);
 
-for (const world of [three, zoneOf(3, { etcdVolume: {} })]) {
-  const refsOf = ({ manifest }: World) => new Map(manifest?.made.map(({ step, ref }) => [step, ref?.id]));
-  const aborted = (during: string): Case<'EtcdRestore'> => ({
-    when: `it is aborted during ${during}${world === three ? '' : ', with etcd volumes'}`,
-    aborted: during,
-    answers: CHILD_FAILS,
-    then: 'Aborted',
-    gone: ['machines/director-2/certificates', 'machines/director-2/instance'],
-    left: [SAFETY_BACKUP],
-    check: async (run) => {
-      const [child = assert.fail('no replacement was started')] = await takeChildren(run);
-      assert.equal(child.instanceId, world.idOf('machines/director-2/instance'));
-      const { manifest = assert.fail() } = run.cloud.world;
-      const { inSlot } = planMachineReplacement(manifest, { ...child, force: false }, nodeUserData);
-      assert.equal(inSlot === undefined, world === three);
-      assert.deepEqual(refsOf(run.cloud.world), refsOf(world));
-      for (const step of instances('director-0', 'director-1'))
-        assert.equal(run.cloud.world.stateOf(world.idOf(step)), 'running');
-    },
-  });
-  decisionTable({ type, world, input, isAlone: true }, [aborted('etcd.restored')]);
-}
-
 decisionTable({ type, world: zoneOf(5, { etcdVolume: {} }), input }, [
   {
     when: 'five directors with etcd volumes are running',
@@ -230,3 +207,51 @@ decisionTable(
     },
   ],
 );
+
+/** Asserts that the manifest is as before, the other directors run, and `node replace` can repair the displaced one. */
+function assertRolledBack(before: World, { cloud: { world } }: Run): void {
+  const refsOf = ({ manifest }: World) => new Map(manifest?.made.map(({ step, ref }) => [step, ref?.id]));
+  assert.deepEqual(refsOf(world), refsOf(before));
+  for (const step of instances('director-0', 'director-1'))
+    assert.equal(world.stateOf(before.idOf(step)), 'running');
+  const request = {
+    machine: 'director-2',
+    instanceId: before.idOf('machines/director-2/instance'),
+    force: false,
+  };
+  assert.doesNotThrow(() => planMachineReplacement(world.manifest ?? assert.fail(), request, nodeUserData));
+}
+
+const DISPLACED = ['machines/director-2/certificates', 'machines/director-2/instance'];
+decisionTable({ type, world: three, input }, [
+  {
+    when: 'it is aborted, and etcd was down before',
+    answers: { 'etcd.answers': fails('NotYet') },
+    asks: { 'no-safety-backup': 'restore' },
+    aborted: 'etcd.restored',
+    then: 'Aborted',
+    gone: DISPLACED,
+    check: async (run) => {
+      assertRolledBack(three, run);
+      assert.deepEqual(await takeChildren(run), []);
+    },
+  },
+]);
+
+// This case comes last, because the test server stops skipping time once a child has outlived its parent.
+const withVolumes = zoneOf(3, { etcdVolume: {} });
+decisionTable({ type, world: withVolumes, input, isAlone: true }, [
+  {
+    when: 'it is aborted after directors with etcd volumes have stopped',
+    aborted: 'etcd.restored',
+    answers: CHILD_FAILS,
+    then: 'Aborted',
+    gone: DISPLACED,
+    left: [SAFETY_BACKUP],
+    check: async (run) => {
+      const replaced = (await takeChildren(run)).map(({ instanceId }) => instanceId);
+      assert.deepEqual(replaced, [withVolumes.idOf('machines/director-2/instance')]);
+      assertRolledBack(withVolumes, run);
+    },
+  },
+]);
