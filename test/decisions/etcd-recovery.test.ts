@@ -155,9 +155,9 @@ decisionTable({ type, world: stopped, input }, [
 ]);
 
 const lost = instances('border-0', ...DIRECTORS);
-decisionTable({ type, world: losing(three, ...lost), input }, [
+decisionTable({ type, world: losing(zoneOf(3, { etcdVolume: {} }), ...lost), input }, [
   {
-    when: 'the directors and the border are terminated',
+    when: 'the directors and the border are terminated, and the etcd volumes survive',
     then: 'done',
     left: [...lost, ...memberships(0, 1)].toSorted(),
     check: (run) => {
@@ -189,7 +189,7 @@ decisionTable({ type, world: empty, input: { backup: 'nightly' } }, [
 const single = zoneOf(1, { etcdVolume: {} });
 const byWatch = { backup: 'nightly', onlyIfLost: single.idOf('machines/director-0/instance') };
 decisionTable({ type, world: losing(single, ...instances('director-0')), input: byWatch }, [
-  { when: 'the watch starts it although the etcd volume survives', then: 'Declined', changes: [] },
+  { when: 'the watch starts it although the etcd volume survives', then: 'Declined', gone: [], changes: [] },
 ]);
 decisionTable(
   {

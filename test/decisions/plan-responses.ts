@@ -47,10 +47,14 @@ function inputIn({ pages }: World, { operation, again }: PlanRequest, count: num
 /** Runs the real planners on the state of the world. */
 export const planResponses: Pick<Responses, 'plan.make' | 'plan.page'> = {
   'plan.make': async (request, world) => {
-    const { type, input, part } = request;
+    const { type, input, part, operation, again } = request;
+    // Like the real activity, this returns the stored plan to a run that has continued as new.
+    if (world.plannedBy === operation && again === undefined)
+      return textPageAt(planJsonAtPath(world.plan, part), 0);
     const given = 'pages' in input ? inputIn(world, request, input.pages) : input;
     const plan = await planners[type](given as never, dependenciesOf(world));
-    world.plan = serializePlanSplittingUserData(plan, { bucket: 'store', operation: request.operation }).text;
+    world.plannedBy = operation;
+    world.plan = serializePlanSplittingUserData(plan, { bucket: 'store', operation }).text;
     return textPageAt(planJsonAtPath(world.plan, part), 0);
   },
   'plan.page': ({ page, part }, world) => textPageAt(planJsonAtPath(world.plan, part), page),

@@ -47,6 +47,8 @@ export class World {
   off: readonly string[] = [];
   /** The text of the most recent plan. */
   plan = '';
+  /** The operation that made that plan. */
+  plannedBy = '';
   /** Uploaded services files, by digest. */
   sent: Readonly<Record<string, ServicesSpec>> = {};
   /** Pages of text that operations have stored, by key. */
