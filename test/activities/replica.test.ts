@@ -580,7 +580,9 @@ suite('a locked copy', () => {
 
 /** Runs `doctor`, and returns the paths of the issues that one of its checks found. */
 async function doctorFinds(name: string, changes: ContextChanges = {}): Promise<string[]> {
-  const { document } = await zonewrightWith(changes, 'doctor', '--host', 'pki', '--json');
+  // With --host, doctor runs as that worker, and skips what the worker may not read.
+  const host = changes.replica === undefined || name !== 'replica' ? ['--host', 'pki'] : [];
+  const { document } = await zonewrightWith(changes, 'doctor', ...host, '--json');
   assert.equal(document?.format, 'diagnosis/1');
   assert.ok(
     document.checks.some(({ check }) => check === name),
