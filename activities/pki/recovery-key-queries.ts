@@ -17,7 +17,7 @@ export const recoveryKeyQueries = (
   clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
   { bucket }: StoreSettings,
 ) => ({
-  'backup.keyOpens': asActivity(
+  'recovery.keyOpens': asActivity(
     "decrypt the backup's encryption key",
     async ({ zone, backup }: { readonly zone: string; readonly backup: string }): Promise<void> => {
       const signal = Context.current().cancellationSignal;

@@ -45,7 +45,7 @@ decisionTable({ type: 'RecoverZone', world, input, isAlone: true }, [
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: "KMS cannot decrypt the backup's key",
-    answers: { 'backup.keyOpens': fails('CloudRefused', 'the KMS key is missing') },
+    answers: { 'recovery.keyOpens': fails('CloudRefused', 'the KMS key is missing') },
     then: 'CloudRefused',
     message: /the KMS key is missing/,
     changes: [],
@@ -55,7 +55,7 @@ decisionTable({ type: 'RecoverZone', world, input, isAlone: true }, [
     answers: silent,
     asks: { 'failure-1': NO_ANSWER },
     then: 'GaveUp',
-    message: /HTTP 503; created resources were kept/,
+    message: /HTTP 503 \(created resources were kept/,
     successor: 'active',
     check: ({ cloud: { calls } }) =>
       assert.ok(calls.includes('recovery.unpin') && !calls.includes('schedule.set')),

@@ -32,7 +32,7 @@ decisionTable({ type: 'RecoveryDrill', world, input, isAlone: true }, [
     when: 'a service does not answer, and the zone cannot list its volumes',
     answers: { ...silent, 'cluster.made': fails('GateFailed') },
     then: 'GaveUp',
-    message: /HTTP 503; everything was undone/,
+    message: /HTTP 503 \(everything was undone/,
     successor: 'destroyed',
   },
   {
@@ -62,7 +62,7 @@ decisionTable({ type: 'RecoveryDrill', world, input, isAlone: true }, [
     when: 'the temporary zone cannot be destroyed',
     answers: { 'manifest.summary': fails('CloudRefused', 'access denied') },
     then: 'Leftover',
-    message: /access denied; zone04 still exists until you run "zonewright zone destroy zone04"/,
+    message: /run "zonewright zone destroy zone04".*access denied.*zone04 still exists/,
     successor: 'active',
   },
   ...['instance.create machines/worker-0/instance', 'service.grow'].map((during): Case<'RecoveryDrill'> => ({

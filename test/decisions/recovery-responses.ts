@@ -10,7 +10,7 @@ const nothing = (): undefined => undefined;
 type RecoveryActivity =
   | `recovery.${'pin' | 'unpin' | 'services'}`
   | 'drill.hasZone'
-  | 'backup.keyOpens'
+  | 'recovery.keyOpens'
   | 'secrets.open'
   | 'services.answer';
 
@@ -20,7 +20,7 @@ export const recoveryResponses: Pick<Responses, RecoveryActivity> = {
   'recovery.services': (_plan, world) => zoneStore['services.copy']({ bucket: '', from: '', to: '' }, world),
   'drill.hasZone': ({ operation }, { successor }) =>
     successor?.manifest?.facts?.drill?.operation === operation && successor.manifest.state !== 'destroyed',
-  'backup.keyOpens': nothing,
+  'recovery.keyOpens': nothing,
   'secrets.open': nothing,
   'services.answer': nothing,
 };

@@ -120,6 +120,7 @@ export const GATE_FILES = {
   // Last, because the hostile account removes the baked images.
   alone: {
     'test/services/hollow.test.ts': 1,
+    'test/zone/recovery.test.ts': 10,
     'test/system/installed-package.test.ts': 8,
     'test/system/upgrade-from-0.1.0.test.ts': 16,
     'test/system/aws-guide.test.ts': 6,

@@ -29,7 +29,7 @@ export async function assertKeysOpen(
   const summary = "checking the backup's encryption key and the secrets of its services";
   const options = { ...SHORT_ACTIVITY_OPTIONS, summary };
   const check = async () => {
-    await scheduleReadOnlyActivity['backup.keyOpens']({ zone, backup }, options);
+    await scheduleReadOnlyActivity['recovery.keyOpens']({ zone, backup }, options);
     for (const batch of chunksOf(secrets, CHECK_BATCH))
       await scheduleReadOnlyActivity['secrets.open']({ secrets: batch }, options);
   };

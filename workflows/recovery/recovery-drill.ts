@@ -114,11 +114,11 @@ async function destroyTemporaryZone(
     });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    operation.commit(`${zone} still exists until you run "zonewright zone destroy ${zone}"`);
+    operation.commit(`${zone} still exists`);
     const before =
       failure === undefined || isCancellation(failure) ? '' : ` (the drill had failed: ${reasonOf(failure)})`;
     throw ApplicationFailure.nonRetryable(
-      `Cannot destroy the temporary ${zone}: ${reasonOf(error)}${before}`,
+      `Cannot destroy the temporary ${zone}; run "zonewright zone destroy ${zone}". DestroyZone failed: ${reasonOf(error)}${before}`,
       'Leftover' satisfies FailureType,
     );
   }

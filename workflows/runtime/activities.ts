@@ -37,7 +37,7 @@ const MUTATING_WAITS = [
 const PKI_ACTIVITIES: readonly string[] = [
   'backup.deliverKey',
   'backup.replicate',
-  'backup.keyOpens',
+  'recovery.keyOpens',
   'keys.ready',
   'secrets.open',
 ] satisfies (keyof WaitActivities)[];
