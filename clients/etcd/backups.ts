@@ -10,6 +10,8 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
+import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
+import { findZone } from '../zones/find-zone.ts';
 
 /** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
@@ -18,6 +20,22 @@ export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: s
 /** Lists a zone's backups in the context's zone store, newest first. */
 export const listZoneBackups = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
+
+/**
+ * Resolves a zone's name or domain. A zone whose backups were imported has no manifest, and is found by those backups.
+ *
+ * @throws {ClientError} if the zone has neither
+ */
+export async function findZoneOfBackups(name: string, context: ZonewrightContext): Promise<string> {
+  try {
+    return (await findZone(name, context)).zone;
+  } catch (error) {
+    const isZoneName = zoneNameSchema.safeParse(name).success;
+    if (error instanceof ClientError && isZoneName && (await listZoneBackups(context, name)).length > 0)
+      return name;
+    throw error;
+  }
+}
 
 /** Reads a zone's retention rules and pinned backups. */
 export const readZoneBackupRetention = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>

@@ -3,8 +3,8 @@ import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { withBackupUnpinned, withBackupPinned, type BackupPin } from '../../domain/etcd/retention-record.ts';
-import { findZone } from '../zones/find-zone.ts';
 import {
+  findZoneOfBackups,
   listZoneBackups,
   updateZoneBackupRetention,
   chooseBackup,
@@ -19,7 +19,7 @@ export interface PinnedBackup {
 /** Exempts a backup from retention. @throws {ClientError} if it does not exist or has not passed a test restore */
 export async function pinBackup(name: string, wanted: string, pin: BackupPin): Promise<PinnedBackup> {
   const context = loadContext();
-  const { zone } = await findZone(name, context);
+  const zone = await findZoneOfBackups(name, context);
   const fit = { isFit: isProven, what: 'proven backup' };
   const found = chooseBackup(await listZoneBackups(context, zone), wanted, zone, fit);
   const { backup, state } = found;
@@ -35,7 +35,7 @@ export async function pinBackup(name: string, wanted: string, pin: BackupPin): P
 /** Makes a backup subject to the retention rules again. Does nothing if the backup is not pinned. */
 export async function unpinBackup(name: string, wanted: string): Promise<PinnedBackup> {
   const context = loadContext();
-  const { zone } = await findZone(name, context);
+  const zone = await findZoneOfBackups(name, context);
   const { pins } = await readZoneBackupRetention(context, zone);
   const isFit = (one: Backup): boolean => pins[one.backup] !== undefined;
   const backups = await listZoneBackups(context, zone);

@@ -91,6 +91,8 @@ export interface Documents {
     > & {
       readonly parts: number;
       readonly operation: string | null;
+      /** Set for the temporary zone of a recovery drill: the zone that it is a copy of. */
+      readonly drillOf?: string;
       /** Whether the environment's DNS records point at this zone. */
       readonly promoted: boolean;
     })[];

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createPlannerDependencies } from '../../activities/operation/plan-mutations.ts';
 import { recoveryKeyQueries } from '../../activities/pki/recovery-key-queries.ts';
 import { recoveryMutations } from '../../activities/recovery/recovery-mutations.ts';
-import { readZoneBackupRetention } from '../../clients/etcd/backups.ts';
+import { findZoneOfBackups, readZoneBackupRetention } from '../../clients/etcd/backups.ts';
 import { drillLines, readLatestDrills } from '../../clients/etcd/drills.ts';
 import { prepareRecoverZone } from '../../clients/requests/recover-zone.ts';
 import { prepareRecoveryDrill } from '../../clients/requests/recovery-drill.ts';
@@ -88,6 +88,11 @@ test('plans a zone from a backup whose zone this bucket has never known, under t
   ])
     assert.match(request.plan, line);
   assert.equal((await prepareRecoverZone(sources, file, 'zone03/1a2b')).hash, request.hash);
+});
+
+test('finds a zone that has backups but no manifest', async () => {
+  assert.equal(await findZoneOfBackups('zone03', sources.context), 'zone03');
+  await assert.rejects(findZoneOfBackups('zone07', sources.context), /Cannot find zone "zone07"/);
 });
 
 test('refuses a backup that is misspelled or does not exist', async () => {

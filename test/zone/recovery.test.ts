@@ -128,6 +128,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
         (await run('zone', 'promote', temporary.name, '--yes')).stderr,
         /temporary zone of a recovery drill/,
       );
+      assert.match((await good('zone', 'list')).stdout, /active, drill of zone02/);
       // This needs the lock of the original zone.
       await good('node', 'label', zone.name, 'worker-0', 'example.com/drilled=yes', '--yes');
       return Math.round((Date.now() - startedAt) / 1_000);

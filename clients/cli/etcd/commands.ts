@@ -158,12 +158,12 @@ async function list(output: Output, name: string, options: { readonly replica?: 
   const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
   const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
-  const { listZoneBackups, readZoneBackupRetention } = await import('../../etcd/backups.ts');
+  const { findZoneOfBackups, listZoneBackups, readZoneBackupRetention } =
+    await import('../../etcd/backups.ts');
   const { previewRetentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
   const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
-  const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
-  const { zone } = await findZone(name, context);
+  const zone = await findZoneOfBackups(name, context);
   const [backups, retention, drills] = await Promise.all([
     listZoneBackups(context, zone),
     readZoneBackupRetention(context, zone),

@@ -42,10 +42,14 @@ export async function listZones(output: Output, { all }: { all?: boolean }): Pro
   const zones = manifests
     .filter(({ state }) => all === true || state !== 'destroyed')
     .map((manifest) => ({ ...summary(manifest), promoted: manifest.zone === record?.promoted }));
-  const rows = zones.map(({ zone, domain, state, promoted, imageId, parts, updatedAt }) => [
+  const rows = zones.map(({ zone, domain, state, promoted, drillOf, imageId, parts, updatedAt }) => [
     zone,
     domain,
-    [state, ...promotionText(promoted, record?.shares?.[zone])].join(', '),
+    [
+      state,
+      ...promotionText(promoted, record?.shares?.[zone]),
+      ...(drillOf ? [`drill of ${drillOf}`] : []),
+    ].join(', '),
     imageId,
     String(parts),
     updatedAt.slice(0, 19),
@@ -71,5 +75,6 @@ const summary = (manifest: ZoneManifest) => {
     createdAt,
     updatedAt,
     operation: operation ?? null,
+    ...(manifest.facts?.drill && { drillOf: manifest.facts.drill.of }),
   };
 };
