@@ -622,7 +622,7 @@ suite('a missing sealing key', () => {
       type: 'CloudRefused',
       message: /is missing.*etcd import/,
     });
-    await assert.rejects(loadCaKeyPair(pki, CA, signal), /Cannot decrypt.*etcd import/);
+    await assert.rejects(loadCaKeyPair(pki, CA, signal), /is no longer "alias\/zonewright".*etcd import/);
     assert.equal(await hasKey(), false);
     assert.deepEqual(await doctorFinds('store'), ['KMS key alias/zonewright']);
     const { stderr, document } = await succeeds({}, 'aws', 'setup', '--template');

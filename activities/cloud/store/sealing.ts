@@ -93,7 +93,12 @@ export async function decryptWithKms(
     CiphertextBlob: bytes.parse(ciphertext),
     EncryptionContext: { place },
   });
-  const decrypting = kms.send(command, { abortSignal: signal });
+  const decrypting = kms.send(command, { abortSignal: signal }).catch((error: Error) => {
+    // Workers may use a key only while it has the alias, so a lost key also shows as a denial.
+    if (cloudErrorCode(error) === 'AccessDenied')
+      error.message += `. If the key that sealed "${place}" is no longer "${SECRETS_KMS_KEY_ALIAS}", ${LOST_KEY_REMEDY}`;
+    throw error;
+  });
   const { Plaintext } = await explainUnusableKey(decrypting, `decrypt "${place}"`, SECRETS_KMS_KEY_ALIAS);
   return Buffer.from(Plaintext ?? []);
 }
