@@ -99,9 +99,12 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
     const inNamespace = (...args: string[]) => kubectl(border, '-n', canaries.namespace, ...args);
     await inNamespace('delete', 'secret', 'canary');
     await inNamespace('patch', 'configmap', 'canary', '-p', '{"data":{"value":"damaged"}}');
+    const restore = ['etcd', 'restore', zone.name, 'latest', '--namespace', canaries.namespace];
+    assert.match((await good(...restore, '--plan')).stdout, /Secret.*canary/i);
     const { seconds } = await runWithKilledWorkers(
       { id: `restore-objects-${zone.name}`, step: /^snapshot$/ },
-      ...['etcd', 'restore', zone.name, 'latest', '--namespace', canaries.namespace, ...UNATTENDED],
+      ...restore,
+      ...UNATTENDED,
     );
     t.diagnostic(`one namespace was restored in ${seconds} s`);
     await assertCanaries(zone, canaries);
@@ -143,6 +146,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
         .filter(({ count }) => count === undefined)
         .map(({ kind, id }) => `${kind} ${id}`)
         .toSorted();
+    assert.match((await good('etcd', 'drill', zone.name, '--plan')).stdout, /can reach the internet/);
     const earlier = await cloudResources();
     const id = `drill-${zone.name}`;
     const [{ output }, paused] = await Promise.all([
@@ -175,6 +179,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
     const file = zone.file({ backups: { every: '1d', drill: { cron: '0 6 29 2 *' } } });
     const create = ['zone', 'create', file, '--from-backup', zone.name, ...UNATTENDED];
     assert.match((await run(...create)).stderr, /Cannot find a proven backup/);
+    assert.match((await good('etcd', 'backups', zone.name, '--replica')).stdout, /\bproven\b/);
     const startedAt = Date.now();
     await good('etcd', 'import', zone.name, 'latest');
     const { output } = await runWithKilledWorkers<{ result: RecoveryReport }>(
