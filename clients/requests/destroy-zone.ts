@@ -9,7 +9,7 @@ import {
   uncheckedDnsRecordsWarning,
   type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
-import { deletedSchedulesText, tryListScheduleIds } from '../schedules/zone-schedules.ts';
+import { deletedSchedulesText, tryListScheduleIds } from './zone-schedules.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';

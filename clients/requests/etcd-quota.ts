@@ -5,7 +5,6 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { imageWithoutEtcdQuotaProblem } from '../../domain/zone/state/releases.ts';
 import { withAws } from '../../connections/aws.ts';
-import { queryEtcdUsage } from '../etcd/usage.ts';
 import { describeImageTags } from '../zones/releases.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -31,6 +30,8 @@ export async function assertEtcdQuotaApplies(
   }
   const quotaGib = value ?? DEFAULT_ETCD_QUOTA_GIB;
   if (quotaGib >= (before.director.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB)) return;
+  // Imported here, because it loads the Temporal client, which most plans do not need.
+  const { queryEtcdUsage } = await import('../etcd/usage.ts');
   for (const usage of await queryEtcdUsage(await temporal(), zone)) {
     const problem = whyQuotaIsTooSmall(usage, quotaGib * GIBIBYTE);
     if (problem !== undefined)

@@ -15,7 +15,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { carryOverLines, deletedSchedulesText, readZoneAutomation } from '../schedules/zone-schedules.ts';
+import { carryOverLines, deletedSchedulesText, readZoneAutomation } from './zone-schedules.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { findDnsNamesPointingAtZone, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';

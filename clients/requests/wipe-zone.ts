@@ -1,7 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
-import { deletedSchedulesText, tryListScheduleIds } from '../schedules/zone-schedules.ts';
+import { deletedSchedulesText, tryListScheduleIds } from './zone-schedules.ts';
 import { formatTable } from '../terminal/output.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';

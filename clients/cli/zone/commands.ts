@@ -14,8 +14,8 @@ import { addWatchCommand } from './watch.ts';
 
 const FILE = 'zone file';
 const FROM_BACKUP = [
-  '--from-backup <zone[/backup]>',
-  "fill the zone with the objects and services of a zone's backup (default backup: the newest proven)",
+  '--from-backup <source>',
+  "fill the zone with the objects and services of a backup: ZONE for that zone's newest proven one, or ZONE/BACKUP",
 ] as const;
 
 export function addZoneCommands(program: CliCommand): void {

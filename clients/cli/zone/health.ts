@@ -44,7 +44,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
   const { secretsEncryptionWarnings } = await import('../../../domain/zone/operations/encrypt-secrets.ts');
-  const { readBackupWarnings } = await import('../../schedules/zone-schedules.ts');
+  const { readBackupWarnings } = await import('../../schedules/backup-warnings.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
     const manifest = await findActiveZone(name, context);

@@ -1,12 +1,8 @@
-/** Describes a zone's schedules for `zone health`, and for the plans of `zone destroy`, `wipe` and `upgrade`. */
-import type { Client } from '@temporalio/client';
+/** Describes a zone's schedules for the plans of `zone destroy`, `wipe` and `upgrade`. */
 import { withAws } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
-import { backupWarnings } from '../../domain/etcd/freshness.ts';
 import { retentionRulesText } from '../../domain/etcd/retention.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
-import { backupScheduleId, findSchedule, findZoneSchedules } from '../../domain/schedule-client.ts';
+import { backupScheduleId, findZoneSchedules } from '../../domain/schedule-client.ts';
 import { cadenceText, scheduleText } from '../../domain/schedules.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { ZoneAutomation } from '../../domain/zone/operations/carry-over.ts';
@@ -15,27 +11,9 @@ import { cadenceOf } from '../../domain/zone/spec/backups.ts';
 import { formatAutoReplaceSettings } from '../../domain/zone/spec/machine-fields.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { listZoneBackups, readZoneBackupRetention } from '../etcd/backups.ts';
-import type { RequestDependencies } from '../requests/sources.ts';
+import { readZoneBackupRetention } from '../etcd/backups.ts';
+import type { RequestDependencies } from './sources.ts';
 import { autoReplaceRulesText } from '../zones/watch.ts';
-
-/** Never rejects, because the rest of a health report is useful without it. */
-export async function readBackupWarnings(
-  client: Client,
-  context: ZonewrightContext,
-  manifest: ZoneManifest,
-): Promise<string[]> {
-  try {
-    const [schedule, backups] = await Promise.all([
-      findSchedule(client.schedule, backupScheduleId(manifest.zone)),
-      listZoneBackups(context, manifest.zone),
-    ]);
-    return backupWarnings(manifest, schedule, backups, Date.now());
-  } catch (error) {
-    return [`cannot check the backups of ${manifest.zone}: ${reasonOf(error)}`];
-  }
-}
 
 /** Lists the ids of a zone's schedules, or returns `undefined` if Temporal does not respond. */
 export const tryListScheduleIds = (
