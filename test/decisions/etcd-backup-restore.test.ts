@@ -34,6 +34,7 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
           'etcd.prove',
           'backup.proven',
           'backup.retain',
+          'backup.replica',
         ],
       ),
   },
