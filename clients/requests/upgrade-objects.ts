@@ -2,7 +2,12 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { objectListText, OTHER_ZONE_NOTES, type UserObjects } from '../../domain/objects/summary.ts';
+import {
+  ACTIVE_AT_ONCE_NOTE,
+  objectListText,
+  OTHER_ZONE_NOTES,
+  type UserObjects,
+} from '../../domain/objects/summary.ts';
 import type { UpgradePlan } from '../../domain/upgrade.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
@@ -39,7 +44,8 @@ export function objectsText(
       ? `Kubernetes objects: users have created none in ${zone}`
       : `Kubernetes objects left behind: ${which}; --carry-objects copies them`;
   const notes = [
-    `later changes in ${zone} are not copied, and workloads and CronJobs run in both zones until ${zone} is destroyed`,
+    `later changes in ${zone} are not copied, and workloads run in both zones until ${zone} is destroyed`,
+    ACTIVE_AT_ONCE_NOTE,
     ...OTHER_ZONE_NOTES,
   ];
   return [

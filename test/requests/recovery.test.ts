@@ -84,7 +84,7 @@ test('plans a zone from a backup whose zone this bucket has never known, under t
     /service discovery/,
     /logs and metrics/,
     /CAs and keys/,
-    /none moves until you run "zonewright zone promote zone03"/,
+    /DNS records move only when you run "zonewright zone promote zone03"/,
   ])
     assert.match(request.plan, line);
   assert.equal((await prepareRecoverZone(sources, file, 'zone03/1a2b')).hash, request.hash);
