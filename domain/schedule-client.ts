@@ -1,5 +1,5 @@
 /** The calls to Temporal's schedule API that the CLI and the activities share. The caller passes in the client. */
-import { drillId } from './recovery/drill-settings.ts';
+import { drillId } from './etcd/drill-settings.ts';
 import { scheduleOptions, storedSchedule, type DescribedSchedule, type StoredSchedule } from './schedules.ts';
 
 type Options = ReturnType<typeof scheduleOptions>;

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { decryptForMachine } from '../agents/host/open-sealed.ts';
 import type { MachineStore } from '../agents/host/store.ts';
-import { backupKeySecretId } from '../domain/etcd/recovery-set.ts';
+import { backupKeySecretId } from '../domain/backups/recovery-set.ts';
 import { encryptedForMachineSchema } from '../domain/machine-config.ts';
 import { parseStoredJsonText } from '../domain/store/formats.ts';
 

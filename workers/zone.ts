@@ -20,7 +20,7 @@ import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitor
 import { ZONE_WORKER_SETTINGS } from '../domain/machines/zone-worker.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, readAgentSettings } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
-import { BACKUP_KEY_SEALED_FOR } from '../domain/etcd/recovery-set.ts';
+import { BACKUP_KEY_SEALED_FOR } from '../domain/backups/recovery-set.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { RESOURCE_SECRETS_ID } from '../domain/zone/kubernetes/resource-secrets.ts';
 import { backupKeyReader } from './backup-keys.ts';

@@ -10,7 +10,7 @@ import type { Etcd3 } from 'etcd3';
 import forge from 'node-forge';
 import { MINUTE } from '../../domain/durations.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import type { BackupApiServerSettings } from '../../domain/etcd/recovery-set.ts';
+import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import {
   closeApiServerConnectionPool,
   sendApiServerGetRequest,

@@ -16,7 +16,7 @@ import {
   type ProofEvidence,
   type RestoredState,
 } from '../../domain/etcd/proof.ts';
-import type { BackupApiServerSettings } from '../../domain/etcd/recovery-set.ts';
+import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { uploadStream } from '../cloud/store/upload.ts';

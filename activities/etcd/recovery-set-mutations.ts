@@ -10,7 +10,7 @@ import {
   recoverySetKey,
   type RecoveryDocument,
   type RecoverySet,
-} from '../../domain/etcd/recovery-set.ts';
+} from '../../domain/backups/recovery-set.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { authority } from '../../domain/resources/authority.ts';
 import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';

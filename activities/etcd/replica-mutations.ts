@@ -14,7 +14,7 @@ import type { ReplicaSettings } from '../../domain/context.ts';
 import { InvalidInput, NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { isProven } from '../../domain/etcd/catalogue.ts';
-import { rewrapRecoverySet } from '../../domain/etcd/recovery-set.ts';
+import { rewrapRecoverySet } from '../../domain/backups/recovery-set.ts';
 import {
   describeCopy,
   oldestVersion,
@@ -22,7 +22,7 @@ import {
   replicaKeys,
   type CopyRecord,
   type ObjectVersion,
-} from '../../domain/etcd/replica.ts';
+} from '../../domain/backups/replica.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { cloudErrorCode, isAlreadyExists } from '../cloud/aws/errors.ts';
 import { describeBackup } from '../cloud/store/backups.ts';

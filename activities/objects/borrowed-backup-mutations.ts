@@ -2,7 +2,7 @@
 import { Context } from '@temporalio/activity';
 import { HOUR } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { encryptionKeyOfRecoverySet, recoverySetKey } from '../../domain/etcd/recovery-set.ts';
+import { encryptionKeyOfRecoverySet, recoverySetKey } from '../../domain/backups/recovery-set.ts';
 import { borrowedBackupsPrefix, type ObjectSource } from '../../domain/objects/source.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

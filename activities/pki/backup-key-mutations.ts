@@ -9,7 +9,7 @@ import {
   encryptionKeyOfRecoverySet,
   manifestOfRecoverySet,
   type BackupApiServerSettings,
-} from '../../domain/etcd/recovery-set.ts';
+} from '../../domain/backups/recovery-set.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { FORMAT_METADATA, parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';

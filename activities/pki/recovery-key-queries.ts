@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { backupFolder } from '../../domain/etcd/backup.ts';
-import { encryptionKeyOfRecoverySet } from '../../domain/etcd/recovery-set.ts';
+import { encryptionKeyOfRecoverySet } from '../../domain/backups/recovery-set.ts';
 import type { SecretVersionRef } from '../../domain/recovery/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';

@@ -7,7 +7,7 @@ import {
 import { loadKmsSdk, withReplicaAws, type AwsClients } from '../../connections/aws.ts';
 import type { ReplicaSettings } from '../../domain/context.ts';
 import type { InputIssue } from '../../domain/errors.ts';
-import { replicaBucketIssues } from '../../domain/etcd/replica.ts';
+import { replicaBucketIssues } from '../../domain/backups/replica.ts';
 import { LOST_KEY_REMEDY, SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { getCallerIdentity } from '../account.ts';
 import { hasSealedData, keyProblemOf, tryKey } from '../secrets/sealing.ts';

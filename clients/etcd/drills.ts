@@ -1,7 +1,7 @@
 /** Reads the outcomes of a zone's recovery drills from their operation records. */
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { drillId } from '../../domain/recovery/drill-settings.ts';
+import { drillId } from '../../domain/etcd/drill-settings.ts';
 import { recoveryReportSchema, recoveryTimeText, type RecoveryReport } from '../../domain/recovery/report.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { formatTime } from '../../domain/text/time.ts';

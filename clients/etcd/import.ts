@@ -25,15 +25,15 @@ import {
   ownerTagsOfDocument,
   sharedDocuments,
   zoneDocuments,
-} from '../../domain/etcd/import-documents.ts';
+} from '../../domain/backups/import-documents.ts';
 import {
   manifestOfRecoverySet,
   recoverySetSchema,
   rewrapRecoverySet,
   type RecoveryDocument,
   type RecoverySet,
-} from '../../domain/etcd/recovery-set.ts';
-import { replicaKeys, type CopyRecord } from '../../domain/etcd/replica.ts';
+} from '../../domain/backups/recovery-set.ts';
+import { replicaKeys, type CopyRecord } from '../../domain/backups/replica.ts';
 import { withBackupPinned } from '../../domain/etcd/retention-record.ts';
 import { tagsToMetadata } from '../../domain/resources/resource.ts';
 import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';

@@ -4,7 +4,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
-import { recoverySetKey, recoverySetSchema } from '../../domain/etcd/recovery-set.ts';
+import { recoverySetKey, recoverySetSchema } from '../../domain/backups/recovery-set.ts';
 import type { RecoveryOutline } from '../../domain/recovery/plan.ts';
 import {
   readRecoverySource,

@@ -12,7 +12,7 @@ import {
   replicaKeys,
   type ObjectVersion,
   type ReplicaCopy,
-} from '../../domain/etcd/replica.ts';
+} from '../../domain/backups/replica.ts';
 import { allPages, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 

@@ -1,6 +1,6 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { OTHER_ZONE_NOTES } from '../../domain/objects/summary.ts';
+import { ACTIVE_AT_ONCE_NOTE, OTHER_ZONE_NOTES } from '../../domain/objects/summary.ts';
 import { planRecovery, type RecoveryOutline } from '../../domain/recovery/plan.ts';
 import {
   recoveredContentLines,
@@ -133,8 +133,9 @@ function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState):
     recoveryPlanLines(outline, source).join('\n'),
     ['Does not come back', ...lost.map((line) => `  ${line}`)].join('\n'),
     names.length === 0
-      ? `Traffic: none moves until you run "zonewright zone promote ${zone}". Restored workloads start at once, including CronJobs and controllers.`
+      ? `Traffic: the environment's DNS records move only when you run "zonewright zone promote ${zone}".`
       : `Traffic: ${names.join(', ')} still point at the name of ${zone}, so requests arrive as soon as it is up, before its services run. Other names move only with "zonewright zone promote ${zone}".`,
+    `Note: ${ACTIVE_AT_ONCE_NOTE}.`,
   ];
 }
 

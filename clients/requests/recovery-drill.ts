@@ -13,7 +13,7 @@ import {
   DEFAULT_DRILL_TIMEOUT_MS,
   drillId,
   MIN_DRILL_INTERVAL_MS,
-} from '../../domain/recovery/drill-settings.ts';
+} from '../../domain/etcd/drill-settings.ts';
 import type { Cadence } from '../../domain/schedules.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';

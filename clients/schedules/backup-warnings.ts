@@ -1,6 +1,6 @@
 import type { Client } from '@temporalio/client';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { backupWarnings } from '../../domain/etcd/freshness.ts';
+import { backupWarnings } from '../../domain/backups/freshness.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';

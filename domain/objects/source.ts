@@ -2,7 +2,7 @@
 import { ZonewrightError } from '../errors.ts';
 import { backupsPrefix, type SnapshotRecord } from '../etcd/backup.ts';
 import { isProven, type Backup } from '../etcd/catalogue.ts';
-import { encryptionKeyOfRecoverySet, type RecoverySet } from '../etcd/recovery-set.ts';
+import { encryptionKeyOfRecoverySet, type RecoverySet } from '../backups/recovery-set.ts';
 import { minorVersionOf } from '../zone/spec/versions.ts';
 import { assertZoneActive, zoneOverview, type ZoneManifest } from '../zone/state/manifest.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { DAY, MINUTE } from '../durations.ts';
-import { DEFAULT_DRILL_TIMEOUT_MS } from '../recovery/drill-settings.ts';
+import { DEFAULT_DRILL_TIMEOUT_MS } from '../etcd/drill-settings.ts';
 import { MAX_ZONES } from '../zone/layout/addresses.ts';
 import { zoneFactsSchema } from '../zone/layout/facts.ts';
 import { zoneSpecSchema } from '../zone/spec/spec.ts';

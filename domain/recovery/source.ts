@@ -1,7 +1,7 @@
 /** Reads what a new zone is built from: a backup, its recovery set, and the secrets that its services name. */
 import { ZonewrightError } from '../errors.ts';
 import { isProven, readBackups, type Backup, type BackupStore } from '../etcd/catalogue.ts';
-import { manifestOfRecoverySet, servicesOfRecoverySet, type RecoverySet } from '../etcd/recovery-set.ts';
+import { manifestOfRecoverySet, servicesOfRecoverySet, type RecoverySet } from '../backups/recovery-set.ts';
 import { recordedServiceSpecs } from '../services/plan/zone-state.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { secretNamesUsedByMetricGates } from '../services/state/gate-secrets.ts';

@@ -55,7 +55,7 @@ import {
   rewrapRecoverySet,
   servicesOfRecoverySet,
   type RecoverySet,
-} from '../../domain/etcd/recovery-set.ts';
+} from '../../domain/backups/recovery-set.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { secretKey, storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';

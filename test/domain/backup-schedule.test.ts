@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parseCron } from '../../domain/cron.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
-import { backupWarnings } from '../../domain/etcd/freshness.ts';
+import { backupWarnings } from '../../domain/backups/freshness.ts';
 import {
   DEFAULT_RETENTION,
   mergeRetentionRules,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { RecoverySet } from '../../domain/etcd/recovery-set.ts';
+import type { RecoverySet } from '../../domain/backups/recovery-set.ts';
 import { requireObjectSource } from '../../domain/objects/source.ts';
 import { activeZone } from './zone-fixtures.ts';
 

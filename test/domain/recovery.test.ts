@@ -148,7 +148,7 @@ suite('a zone from a backup', () => {
     ],
     'a missing encryption key': [
       () => recover(changed(documentsOf(), BACKUP_KEYS.recoverySet, { missing: [lostKey] })),
-      /lacks the key that encrypts/,
+      /Cannot find ".*secrets-encryption\/key\.sealed" in the recovery set/,
     ],
     'a missing secret': [
       () => recover(documentsOf({ web: { secrets: [{ name: 'db', version: OLD }] } })),

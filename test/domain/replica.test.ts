@@ -3,7 +3,7 @@ import { suite, test } from 'node:test';
 import { IAM_POLICY_NAMES } from '../../domain/aws/worker-roles.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { backupFolder } from '../../domain/etcd/backup.ts';
-import { describeCopy, replicaKeys } from '../../domain/etcd/replica.ts';
+import { describeCopy, replicaKeys } from '../../domain/backups/replica.ts';
 import { replicaKeepDays } from '../../domain/iam/replica-stack.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { parse } from '../../domain/input/parse.ts';

@@ -13,7 +13,7 @@ import {
   proofRecordSchema,
   snapshotRecordSchema,
 } from '../../domain/etcd/backup.ts';
-import { recoverySetSchema } from '../../domain/etcd/recovery-set.ts';
+import { recoverySetSchema } from '../../domain/backups/recovery-set.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
 import { externalHostInvitationSchema } from '../../domain/hosts.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';

@@ -24,7 +24,7 @@ import { listImages } from '../../clients/images/catalog.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
-import { manifestOfRecoverySet, servicesOfRecoverySet } from '../../domain/etcd/recovery-set.ts';
+import { manifestOfRecoverySet, servicesOfRecoverySet } from '../../domain/backups/recovery-set.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';

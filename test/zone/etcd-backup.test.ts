@@ -7,7 +7,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { backupKeys } from '../../domain/etcd/backup.ts';
-import { encryptionKeyOfRecoverySet, manifestOfRecoverySet } from '../../domain/etcd/recovery-set.ts';
+import { encryptionKeyOfRecoverySet, manifestOfRecoverySet } from '../../domain/backups/recovery-set.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { good, json, run } from '../system/cli.ts';
 import { inside, type Machine } from '../system/machines.ts';

@@ -1,5 +1,5 @@
 import { MINUTE } from '../../domain/durations.ts';
-import type { BackupApiServerSettings } from '../../domain/etcd/recovery-set.ts';
+import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 /**

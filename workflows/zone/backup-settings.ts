@@ -1,5 +1,5 @@
 /** Applies the zone file's `backups` section, for CreateZone and UpdateZone. */
-import { drillId } from '../../domain/recovery/drill-settings.ts';
+import { drillId } from '../../domain/etcd/drill-settings.ts';
 import { backupScheduleId } from '../../domain/schedule-client.ts';
 import {
   changedCadence,

@@ -4,7 +4,7 @@ import {
   recoverySetKey,
   recoverySetSchema,
   type RecoverySet,
-} from '../../../domain/etcd/recovery-set.ts';
+} from '../../../domain/backups/recovery-set.ts';
 import { parseStoredJsonText } from '../../../domain/store/formats.ts';
 import { readObject } from './objects.ts';
 

@@ -4,7 +4,7 @@
  */
 import { withRules, type Retention } from '../../etcd/retention.ts';
 import { isEqualJson } from '../../hash.ts';
-import { drillId } from '../../recovery/drill-settings.ts';
+import { drillId } from '../../etcd/drill-settings.ts';
 import { backupScheduleId } from '../../schedule-client.ts';
 import type { StoredSchedule } from '../../schedules.ts';
 import type { ZoneSpec } from '../spec/spec.ts';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { isTimeZone } from '../../cron.ts';
 import { DAY, HOUR, MINUTE } from '../../durations.ts';
-import { MIN_DRILL_INTERVAL_MS } from '../../recovery/drill-settings.ts';
+import { MIN_DRILL_INTERVAL_MS } from '../../etcd/drill-settings.ts';
 import {
   cronCadence,
   cronProblem,

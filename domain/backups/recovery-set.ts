@@ -9,7 +9,7 @@ import { currentServicesRecord } from '../services/plan/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema, type ServicesRecord } from '../services/state/record.ts';
 import { parseStoredJsonText } from '../store/formats.ts';
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../zone/state/manifest.ts';
-import { backupKeys, backupOriginSchema } from './backup.ts';
+import { backupKeys, backupOriginSchema } from '../etcd/backup.ts';
 
 export const RECOVERY_SET_FORMAT = 1;
 

@@ -3,8 +3,8 @@ import { countCronRuns, parseCron } from '../cron.ts';
 import { formatDuration } from '../durations.ts';
 import { cadenceText, type Cadence, type StoredSchedule } from '../schedules.ts';
 import type { ZoneManifest } from '../zone/state/manifest.ts';
-import { CLOCK_TOLERANCE_MS } from './backup-times.ts';
-import type { RetentionCandidate } from './retention.ts';
+import { CLOCK_TOLERANCE_MS } from '../etcd/backup-times.ts';
+import type { RetentionCandidate } from '../etcd/retention.ts';
 
 /** Returns a warning if backups are not scheduled, are paused, or are overdue. @param now milliseconds since the epoch */
 export function backupWarnings(

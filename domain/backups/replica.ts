@@ -18,7 +18,7 @@ import {
   backupStartRecordSchema,
   proofRecordSchema,
   snapshotRecordSchema,
-} from './backup.ts';
+} from '../etcd/backup.ts';
 
 /** The object keys of a copy. `folder` ends with a slash. */
 export const replicaKeys = (folder: string) =>
