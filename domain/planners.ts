@@ -8,7 +8,7 @@ import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
 import { planDrill, type KnownZone } from './recovery/drill.ts';
-import { planRecovery } from './recovery/plan.ts';
+import { assertNamesZone, planRecovery } from './recovery/plan.ts';
 import type { RecoverySource, RecoverySourceName } from './recovery/source.ts';
 import { summarizeApplyPlan, planApply } from './services/plan/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow } from './services/plan/change.ts';
@@ -187,6 +187,7 @@ export const planners = {
     { zone, spec, facts, sourceZone, backup }: InputOf<'RecoverZone'>,
     { userData, sources }: PlannerDependencies,
   ) => {
+    assertNamesZone(zone, spec);
     const source = await sources.recoverySource({
       zone: sourceZone,
       backup,

@@ -135,7 +135,7 @@ async function readZone(
   assertNoNamespaceTerminating(candidates, live);
   const newTypes = candidates
     .filter(({ name, type }) => type.kind === 'CustomResourceDefinition' && !live.has(name))
-    .filter(({ original }) => !(scope.isOtherZone && isFromZoneFile(original)))
+    .filter(({ original }) => restoresZoneFileObjects(scope) || !isFromZoneFile(original))
     .flatMap(({ original }) => typesOfDefinition(original));
   const controllers = [...live.values()].filter((object) => podSpecOf(object) && isFromZoneFile(object));
   return {
@@ -159,11 +159,18 @@ function assertNoNamespaceTerminating(candidates: readonly Candidate[], live: Co
   }
 }
 
+/**
+ * A new zone gets the objects of `resources` from its own zone file. Nothing else would bring them back in the backup's
+ * own zone, or in the temporary zone of a drill, which has no `resources`.
+ */
+const restoresZoneFileObjects = ({ isOtherZone, isolated }: RestoreScope): boolean =>
+  !isOtherZone || isolated;
+
 async function decide(candidate: Candidate, comparison: Comparison): Promise<Decision> {
   const { name, type, original } = candidate;
   const live = comparison.live.get(name);
-  // In the backup's own zone nothing else would bring such an object back, and no zone can do without a namespace.
-  const mayCreate = !comparison.scope.isOtherZone || type.kind === 'Namespace';
+  // No zone can do without a namespace.
+  const mayCreate = restoresZoneFileObjects(comparison.scope) || type.kind === 'Namespace';
   if (isFromZoneFile(original) && (live !== undefined || !mayCreate))
     return skip("they come from the zone file's resources");
   if (!comparison.served.has(typeKey(type))) return skip('the zone does not serve their API');

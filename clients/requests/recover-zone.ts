@@ -12,7 +12,7 @@ import { plannedManifest } from '../../domain/services/plan/new-zone.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
-import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName, zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import type { Tags } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -96,7 +96,7 @@ function requestOf(
     type: 'RecoverZone',
     id: `recover-${zone}`,
     question: `Create zone ${domain} from ${backup}?`,
-    plan: [creation.plan.trimEnd(), ...planBlocks(outline, state), ...approval].join('\n\n'),
+    plan: [creation.plan.trimEnd(), ...planBlocks(outline, state, spec), ...approval].join('\n\n'),
     document: {
       ...outline,
       hash: creation.needs === undefined ? hash : null,
@@ -119,7 +119,10 @@ function requestOf(
   });
 }
 
-function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState): string[] {
+function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState, spec: ZoneSpec): string[] {
+  const droppedResources = (source.manifest.spec.resources ?? [])
+    .map(({ name }) => name)
+    .filter((name) => !spec.resources?.some((own) => own.name === name));
   const { zone, sourceZone } = outline;
   const lost = [
     ...OTHER_ZONE_NOTES,
@@ -127,6 +130,9 @@ function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState):
     'the locks and data that services keep in service discovery',
     'logs and metrics',
     `CAs and keys: ${zone} gets new ones, so the certificates, tokens and kubeconfigs of ${sourceZone} do not work in it`,
+    ...(droppedResources.length === 0
+      ? []
+      : [`the "resources" of ${sourceZone} that this zone file lacks: ${droppedResources.join(', ')}`]),
     'everything that was written after the backup',
   ];
   return [

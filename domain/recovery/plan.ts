@@ -10,6 +10,7 @@ import type { ZoneFacts } from '../zone/layout/facts.ts';
 import { planZone } from '../zone/operations/create.ts';
 import { signInSecretName } from '../zone/spec/sign-in.ts';
 import type { ZoneSpec } from '../zone/spec/spec.ts';
+import { zoneName } from '../zone/spec/zone-names.ts';
 import { activitiesServedByBorder } from '../zone/state/border-activities.ts';
 import { zonewrightVersionOfImage, type Tags } from '../zone/state/releases.ts';
 import type { RenderUserData } from '../zone/steps/machine-steps.ts';
@@ -93,6 +94,15 @@ export function planRecovery(
   // The date is left out, because the catalogue corrects it when a later backup shows that a clock was wrong.
   const approved = { ...outline, backupStartedAt: null, snapshot: backup.snapshot?.sha256, specs: services };
   return { outline: { ...outline, hash: sha256Hex(canonicalJson({ recovery: approved })) }, services };
+}
+
+/** The child operations address the zone by its name, and create it from its specification. */
+export function assertNamesZone(zone: string, spec: ZoneSpec): void {
+  const expected = zoneName(spec.zone);
+  if (zone === expected) return;
+  throw new InvalidInput('the input of RecoverZone', [
+    { path: 'zone', value: zone, expected: `"${expected}", as in "spec.zone"` },
+  ]);
 }
 
 function withIssuesOf<T>(where: string, plan: () => T): T {

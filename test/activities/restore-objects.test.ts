@@ -274,7 +274,7 @@ test('a claim gets its retained volume back in its own zone, and a new one elsew
   assert.equal(await other.find('PersistentVolume released'), undefined);
 });
 
-test("the zone file's resources come back only in their own zone, and only if they are missing", async () => {
+test("the zone file's resources come back only in their own zone or a drill, and only if they are missing", async () => {
   const object = (name: string, value: string) => ({
     apiVersion: 'v1',
     kind: 'ConfigMap',
@@ -285,8 +285,9 @@ test("the zone file's resources come back only in their own zone, and only if th
     createKubernetesObjectClient(cluster.access.kubernetes, signal).apply;
   await fill('charts', yamlOf('Secret', 'webhook-cert', 'stringData: { value: old }'));
   for (const name of ['lost', 'edited']) await applyIn(source)(object(name, 'old'), 'charts');
-  const [own, foreign] = [
+  const [own, isolated, foreign] = [
     await backUp({ namespace: 'charts' }),
+    await backUp({ namespace: 'charts', isOtherZone: true, isolated: true }),
     await backUp({ namespace: 'charts', isOtherZone: true }),
   ];
   await source.remove(['ConfigMap charts/lost']);
@@ -307,6 +308,10 @@ test("the zone file's resources come back only in their own zone, and only if th
     'ConfigMap charts/edited',
     'ConfigMap charts/lost',
     'Secret charts/webhook-cert',
+  ]);
+  assert.deepEqual((await restore(isolated)).created.first, [
+    'ConfigMap charts/edited',
+    'ConfigMap charts/lost',
   ]);
 });
 

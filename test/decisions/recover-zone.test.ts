@@ -42,6 +42,13 @@ decisionTable({ type: 'RecoverZone', world, input, isAlone: true }, [
       assert.deepEqual([answered, routed], [['web'], ['db']]);
     },
   },
+  {
+    when: 'its input names two zones',
+    input: { zone: 'zone03' },
+    then: 'InvalidInput',
+    message: /expected "zone04"/,
+    changes: [],
+  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: "KMS cannot decrypt the backup's key",

@@ -51,7 +51,10 @@ const workerHash = ({ type, input }: OperationRequest<'RecoverZone'> | Operation
       .hash;
   });
 
-const manifest = () => ({ ...activeZone(), imageId: cloud.front.sourceImageId });
+const manifest = () => ({
+  ...activeZone({ resources: [{ name: 'policies', path: 'policies.yaml' }] }),
+  imageId: cloud.front.sourceImageId,
+});
 
 before(async () => {
   cloud = await startCloud();
@@ -85,6 +88,7 @@ test('plans a zone from a backup whose zone this bucket has never known, under t
     /logs and metrics/,
     /CAs and keys/,
     /DNS records move only when you run "zonewright zone promote zone03"/,
+    /"resources" of zone03 that this zone file lacks: policies/,
   ])
     assert.match(request.plan, line);
   assert.equal((await prepareRecoverZone(sources, file, 'zone03/1a2b')).hash, request.hash);
