@@ -8,14 +8,14 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { asActivity } from '../runtime/failures.ts';
-import type { StoreSettings } from '../store/document-handler.ts';
+import type { ActivitySettings } from '../settings.ts';
 import { sealedKeySchema } from './authority-store.ts';
 import { readStoredSecret } from './stored-secrets.ts';
 
 /** Checks that KMS can still decrypt what a new zone will need. The plaintexts are discarded. */
 export const recoveryKeyQueries = (
   clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
-  { bucket }: StoreSettings,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
   'recovery.keyOpens': asActivity(
     "decrypt the backup's encryption key",

@@ -152,7 +152,10 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
     const [{ output }, paused] = await Promise.all([
       runWithKilledWorkers<{ result: RecoveryReport }>(
         { id: `create-${temporary.name}`, step: /^machines\/.*\/instance$/ },
-        ...['etcd', 'drill', zone.name, '--yes'],
+        'etcd',
+        'drill',
+        zone.name,
+        '--yes',
       ),
       inspectTemporaryZone(id),
     ]);

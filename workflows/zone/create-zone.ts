@@ -37,7 +37,7 @@ import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/
 import { applyPlan } from '../runtime/steps.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
 import { createManifestWriter } from '../manifest/manifest.ts';
-import { applyBackupsChange } from './backup-settings.ts';
+import { applyBackupsChange } from '../manifest/backup-settings.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;

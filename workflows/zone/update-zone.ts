@@ -29,7 +29,7 @@ import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
-import { applyBackupsChange } from './backup-settings.ts';
+import { applyBackupsChange } from '../manifest/backup-settings.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;

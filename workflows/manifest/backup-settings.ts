@@ -1,4 +1,4 @@
-/** Applies the zone file's `backups` section, for CreateZone and UpdateZone. */
+/** Applies the zone file's `backups` section, for CreateZone, UpdateZone and RecoverZone. */
 import { drillId } from '../../domain/etcd/drill-settings.ts';
 import { backupScheduleId } from '../../domain/schedule-client.ts';
 import {
