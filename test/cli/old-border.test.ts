@@ -149,7 +149,7 @@ test('zone health lists the releases along with the layers if the border respond
   await border.runUntil(async () => {
     const { stdout } = await run(t, 'zone', 'health', 'zone05');
     assert.match(stdout, /^border-0 +0\.2\.0 +ami-\w+ +110 /m);
-    assert.doesNotMatch(stdout, /too old/);
+    assert.match(stdout, /too old for MaintainEtcd, RestoreObjects: run/);
     const { releases } = JSON.parse(
       (await run(t, 'zone', 'health', 'zone05', '--json')).stdout,
     ) as Documents['health/1'];
