@@ -8,13 +8,12 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
-import type { StoreSettings } from '../store/document-handler.ts';
 import { loadCaKeyPair } from './authority-store.ts';
 import { parseCertificate } from './certificate.ts';
 
 type Clients = Pick<WorkerAwsClients, 's3' | 'kms'>;
 
-export const keyQueries = (clients: Clients, { bucket }: StoreSettings) => ({
+export const keyQueries = (clients: Clients, { bucket }: { readonly bucket: string }) => ({
   /** Decrypts each of the zone's CAs and keys, and returns nothing. Fails with `GateFailed` if one cannot be used. */
   'keys.ready': asActivity("open the zone's keys", async ({ zone }: { readonly zone: string }) => {
     const signal = Context.current().cancellationSignal;

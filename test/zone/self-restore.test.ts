@@ -30,8 +30,11 @@ suite('a zone that restores itself', { timeout: 1_200_000 }, () => {
     await assertCanaries(zone, canaries);
     await assertServiceAnswers(zone);
     await zone.waitForWatch('one repair', ({ done, off }) => done.length === 1 && off.length === 0);
-    const started = (await operations('--zone', zone.name)).filter(({ actor }) =>
-      actor?.startsWith('watch:'),
+    const started = await operations(
+      '--actor',
+      `watch:${zone.name}`,
+      '--since',
+      new Date(lostAt).toISOString(),
     );
     assert.deepEqual(
       started.map(({ type, state }) => [type, state]),
