@@ -3,47 +3,30 @@
  * the client, because Temporal and its workers may be lost too, and so that no worker needs to decrypt the replica.
  * Every step can be repeated.
  */
-import { createHash, hash } from 'node:crypto';
-import type { Readable } from 'node:stream';
-import {
-  AbortMultipartUploadCommand,
-  CompleteMultipartUploadCommand,
-  CreateMultipartUploadCommand,
-  PutObjectCommand,
-  UploadPartCommand,
-  S3ServiceException,
-  type CompletedPart,
-} from '@aws-sdk/client-s3';
-import { loadKmsSdk, withAws, withReplicaAws, type AwsClients } from '../../connections/aws.ts';
+import { hash } from 'node:crypto';
+import { withAws, withReplicaAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
-import { readDocument, readTextWithEtag, writeObjectText } from '../../connections/zone-store.ts';
+import { readDocument, writeObjectText } from '../../connections/zone-store.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
-import { isProven } from '../../domain/etcd/catalogue.ts';
-import {
-  kmsCiphertextsOf,
-  ownerTagsOfDocument,
-  sharedDocuments,
-  zoneDocuments,
-} from '../../domain/backups/import-documents.ts';
+import { zoneDocuments } from '../../domain/backups/import-documents.ts';
 import {
   manifestOfRecoverySet,
   recoverySetSchema,
   rewrapRecoverySet,
-  type RecoveryDocument,
   type RecoverySet,
 } from '../../domain/backups/recovery-set.ts';
 import { replicaKeys, type CopyRecord } from '../../domain/backups/replica.ts';
 import { withBackupPinned } from '../../domain/etcd/retention-record.ts';
-import { tagsToMetadata } from '../../domain/resources/resource.ts';
-import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { manifestKey, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { verifyAwsAccount } from '../account.ts';
-import { keyProblemOf, tryKey } from '../secrets/sealing.ts';
-import { encryptWithKms } from '../secrets/store.ts';
-import { chooseBackup, listBackups, updateZoneBackupRetention } from './backups.ts';
+import { tryKey } from '../secrets/sealing.ts';
+import { chooseBackup, updateZoneBackupRetention } from './backups.ts';
 import { listReplicaCopies, openVersion, requireReplica, zoneNameOf, type ListedCopy } from './replica.ts';
+import { putBackDocuments, rewrap } from './import-documents.ts';
+import { assertChecksum, refusal, type Import } from './import-job.ts';
+import { copySnapshot, intactSnapshotVersion } from './import-snapshot.ts';
 
 export interface ImportOptions {
   /** Also put back the zone's own documents, and repair those that are sealed under a lost key. */
@@ -63,16 +46,6 @@ export interface ImportedBackup {
   readonly kept: readonly string[];
   /** What the import could not bring back. */
   readonly warnings: readonly string[];
-}
-
-/** One import: the copy, and the clients of both buckets. */
-interface Import {
-  readonly context: ZonewrightContext;
-  readonly aws: AwsClients;
-  readonly bucket: string;
-  readonly replica: AwsClients;
-  readonly record: CopyRecord;
-  readonly folder: string;
 }
 
 /** @throws {ClientError} before anything is written, if the copy or a KMS key is unusable */
@@ -105,11 +78,6 @@ async function chooseCopy(context: ZonewrightContext, zone: string, selector: st
   if (record === undefined || problem !== undefined) throw refusal(backup, problem ?? 'it has no record');
   return record;
 }
-
-const ANOTHER_COPY = 'another copy; "zonewright etcd backups ZONE --replica" lists them';
-
-const refusal = (backup: string, problem: string, expectation = ANOTHER_COPY, cause?: unknown): ClientError =>
-  new ClientError(EXIT.refused, `Cannot import backup "${backup}": ${problem}`, { expectation, cause });
 
 async function runImport(job: Import, { zoneState, actor }: ImportOptions): Promise<ImportedBackup> {
   const { context, aws, bucket, record, folder } = job;
@@ -168,11 +136,6 @@ async function readCopiedSet({ context, replica, record, folder }: Import): Prom
   throw refusal(claim.backup, `its recovery set belongs to backup "${set.backup}" of "${set.domain}"`);
 }
 
-function assertChecksum(backup: string, what: string, actual: string, expected: string): void {
-  if (actual !== expected)
-    throw refusal(backup, `the copy is damaged: its ${what} has SHA-256 ${actual} instead of ${expected}`);
-}
-
 /** A running zone's machines and IAM roles name its bucket, so its documents are of use only in the same place. */
 async function assertSameZone(
   { context, aws, bucket, record }: Import,
@@ -201,218 +164,4 @@ async function assertSameZone(
     );
   if (current !== undefined && current.state !== 'active')
     throw refusal(backup, `${zone} is ${current.state}`, instead);
-}
-
-async function decrypt(
-  { kms }: AwsClients,
-  ciphertext: string,
-  place: string,
-  KeyId?: string,
-): Promise<Uint8Array> {
-  const CiphertextBlob = Buffer.from(ciphertext, 'base64');
-  const command = new (loadKmsSdk().DecryptCommand)({ CiphertextBlob, EncryptionContext: { place }, KeyId });
-  const { Plaintext = new Uint8Array() } = await kms.send(command);
-  return Plaintext;
-}
-
-/** True if KMS refused to decrypt, as opposed to being unavailable. */
-const isUndecryptable = (error: unknown): boolean =>
-  keyProblemOf(error) !== undefined ||
-  /^(AccessDenied|IncorrectKey|InvalidCiphertext)Exception$/.test((error as Error).name);
-
-/** Moves a ciphertext from the replica's KMS key to the context's. The ciphertext itself names the replica's key. */
-async function rewrap(
-  { context, aws, replica, record }: Import,
-  ciphertext: string,
-  place: string,
-): Promise<string> {
-  const plaintext = await decrypt(replica, ciphertext, place).catch((cause: unknown) => {
-    if (!isUndecryptable(cause)) throw cause;
-    const { kmsKey, region } = requireReplica(context);
-    throw refusal(
-      record.claim.backup,
-      `the replica's KMS key "${kmsKey}" in ${region} ${keyProblemOf(cause) ? `is ${keyProblemOf(cause)}` : `cannot decrypt "${place}"`}`,
-      'the key that sealed the copy, enabled, and the permission kms:Decrypt on it',
-      cause,
-    );
-  });
-  return encryptWithKms(aws, plaintext, place).finally(() => plaintext.fill(0));
-}
-
-// The snapshot.
-
-/** Returns the snapshot's version if the zone store already has the backup, proven and undamaged. */
-async function intactSnapshotVersion({ aws, bucket, record }: Import): Promise<string | undefined> {
-  const { zone, backup } = record.claim;
-  const found = (await listBackups(aws, bucket, zone)).find((one) => one.backup === backup);
-  if (found?.snapshot === undefined) return undefined;
-  if (found.snapshot.sha256 !== record.snapshot.sha256)
-    throw refusal(backup, 'the zone store has a different backup with this name');
-  if (!isProven(found)) return undefined;
-  const whole = createHash('sha256');
-  try {
-    for await (const chunk of chunksOf(await openVersion(aws, bucket, found.snapshot))) whole.update(chunk);
-  } catch (error) {
-    if (/^(NoSuchKey|NoSuchVersion|InvalidArgument)$/.test((error as Error).name)) return undefined;
-    throw error;
-  }
-  return whole.digest('hex') === record.snapshot.sha256 ? found.snapshot.versionId : undefined;
-}
-
-const chunksOf = (body: unknown): AsyncIterable<Buffer> => body as Readable;
-
-/** The same part size as in a backup's own upload, so that the record's `partsSha256` still describes the object. */
-const PART_BYTES = 5 * 2 ** 20;
-
-async function* inParts(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let pending: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of chunks) {
-    pending.push(chunk);
-    for (bytes += chunk.length; bytes >= PART_BYTES; bytes -= PART_BYTES) {
-      const all = Buffer.concat(pending);
-      yield all.subarray(0, PART_BYTES);
-      pending = [all.subarray(PART_BYTES)];
-    }
-  }
-  if (bytes > 0) yield Buffer.concat(pending);
-}
-
-/** Streams the snapshot into the zone store, and completes the upload only if its checksum is right. */
-async function copySnapshot({ context, aws, bucket, replica, record, folder }: Import): Promise<string> {
-  const { s3 } = aws;
-  const object = { Bucket: bucket, Key: record.snapshot.key };
-  const { UploadId } = await s3.send(
-    new CreateMultipartUploadCommand({ ...object, ChecksumAlgorithm: 'SHA256' }),
-  );
-  const upload = { ...object, UploadId };
-  try {
-    const source = { key: replicaKeys(folder).snapshot, versionId: record.snapshotVersionId };
-    const whole = createHash('sha256');
-    const Parts: CompletedPart[] = [];
-    for await (const Body of inParts(
-      chunksOf(await openVersion(replica, requireReplica(context).bucket, source)),
-    )) {
-      whole.update(Body);
-      const part = { PartNumber: Parts.length + 1, ChecksumSHA256: hash('sha256', Body, 'base64') };
-      const { ETag } = await s3.send(new UploadPartCommand({ ...upload, ...part, Body }));
-      Parts.push({ ...part, ETag });
-    }
-    assertChecksum(record.claim.backup, 'snapshot', whole.digest('hex'), record.snapshot.sha256);
-    const { VersionId = 'null' } = await s3.send(
-      new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }),
-    );
-    return VersionId;
-  } catch (error) {
-    await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
-    throw error;
-  }
-}
-
-// The documents of the recovery set.
-
-type DocumentsReport = { readonly [K in 'restored' | 'resealed' | 'kept' | 'warnings']: string[] };
-
-async function putBackDocuments(job: Import, set: RecoverySet, zoneState: boolean): Promise<DocumentsReport> {
-  const warnings = set.missing.map(({ key, because }) => `The backup lacks "${key}": ${because}`);
-  const report: DocumentsReport = { restored: [], resealed: [], kept: [], warnings };
-  const manifest = manifestOfRecoverySet(set);
-  for (const document of [...sharedDocuments(set), ...(zoneState ? zoneDocuments(set) : [])]) {
-    const { key, sealed } = document;
-    const text = await sealedForBucket(job, document);
-    const tags = ownerTagsOfDocument(manifest, key);
-    const existing = await readTextWithEtag(job.aws, job.bucket, key);
-    if (existing === undefined) {
-      report[(await putIfUnchanged(job, key, text, tags)) ? 'restored' : 'kept'].push(key);
-      continue;
-    }
-    const repaired = sealed
-      ? await reseal(job, key, existing.text, text, zoneState, warnings)
-      : existing.text;
-    const isResealed =
-      repaired !== existing.text && (await putIfUnchanged(job, key, repaired, tags, existing.etag));
-    report[isResealed ? 'resealed' : 'kept'].push(key);
-  }
-  return report;
-}
-
-/**
- * Returns a document's text as this bucket needs it. A secret's encryption context names its bucket, so it is encrypted
- * again for a bucket with another name. The zone's own documents never move to one.
- */
-async function sealedForBucket(
-  { aws, bucket }: Import,
-  { key, text, sealed }: RecoveryDocument,
-): Promise<string> {
-  const place = `${bucket}/${key}`;
-  if (sealed === undefined || sealed.place === place) return text;
-  let result = text;
-  for (const old of sealed.kmsCiphertexts) {
-    const plaintext = await decrypt(aws, old, sealed.place);
-    result = result.replace(
-      `"${old}"`,
-      `"${await encryptWithKms(aws, plaintext, place).finally(() => plaintext.fill(0))}"`,
-    );
-  }
-  return result;
-}
-
-/**
- * Returns an existing document with each KMS ciphertext that the current key cannot open replaced by the imported one
- * for the same content. The content never changes. What stays unusable is added to `warnings`.
- */
-async function reseal(
-  { aws, bucket }: Import,
-  key: string,
-  existing: string,
-  imported: string,
-  mayChange: boolean,
-  warnings: string[],
-): Promise<string> {
-  const [have, offered] = [kmsCiphertextsOf(existing), kmsCiphertextsOf(imported)];
-  let result = existing;
-  let lost = 0;
-  for (const [content, ciphertext] of have) {
-    try {
-      (await decrypt(aws, ciphertext, `${bucket}/${key}`, SECRETS_KMS_KEY_ALIAS)).fill(0);
-    } catch (error) {
-      if (!isUndecryptable(error)) throw error;
-      const replacement = mayChange ? offered.get(content) : undefined;
-      if (replacement === undefined) lost += 1;
-      else result = result.replace(`"${ciphertext}"`, `"${replacement}"`);
-    }
-  }
-  const remedy = mayChange
-    ? 'the backup does not hold them'
-    : '--zone-state repairs those that the backup holds';
-  if (lost > 0) warnings.push(`"${key}" has values under a lost KMS key; ${remedy}`);
-  if (![...offered.keys()].some((content) => have.has(content)))
-    warnings.push(`"${key}" was kept, but has none of the values that the backup holds`);
-  return result;
-}
-
-/** @param etag the ETag that the document must still have (default: it must not exist) */
-async function putIfUnchanged(
-  { aws, bucket }: Import,
-  Key: string,
-  Body: string,
-  tags: Readonly<Record<string, string>>,
-  etag?: string,
-): Promise<boolean> {
-  const command = new PutObjectCommand({
-    Bucket: bucket,
-    Key,
-    Body,
-    ContentType: Key.endsWith('.pem') ? 'application/x-pem-file' : 'application/json',
-    Metadata: { ...FORMAT_METADATA, ...tagsToMetadata(tags) },
-    ...(etag === undefined ? { IfNoneMatch: '*' } : { IfMatch: etag }),
-  });
-  try {
-    await aws.s3.send(command);
-    return true;
-  } catch (error) {
-    const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
-    if (status === 409 || status === 412) return false;
-    throw error;
-  }
 }
