@@ -20,6 +20,7 @@ import { oauth2Client, OAUTH2_REGISTRATIONS_PREFIX } from '../../domain/services
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
+import { createSealingKey } from './lost-store.ts';
 import { createRecordedMachines, recordServices } from './known-machine.ts';
 import { TestProvider } from './openid-provider.ts';
 
@@ -43,6 +44,7 @@ suite('OAuth 2.0 clients of services', () => {
   before(async () => {
     cloud = await startCloud();
     bucket = await cloud.bucket('clients-store');
+    await createSealingKey(cloud.clients);
     provider = await TestProvider.start({ features });
     provider.provider.on('registration_create.success', (_, { clientId, clientName = '' }) =>
       known.set(clientId, clientName),
