@@ -136,9 +136,11 @@ export async function sealCreatingFirstKey<T>(
   } catch (error) {
     if (!(error instanceof ZonewrightError) || !isNotFound(error.cause)) throw error;
   }
-  // Old versions count too: a deleted document can be recovered, and then needs its key.
-  const listings = SEALED_FOLDERS.map((folder) => listObjectVersions(s3, bucket, folder, signal));
-  if (!(await Promise.all(listings)).flat().some(({ key }) => holdsSealedData(key))) await createKeyOnce(kms);
+  const pending =
+    pendingKeys.get(kms) ??
+    createKeyIfNeverUsed({ s3, kms }, bucket, signal).finally(() => pendingKeys.delete(kms));
+  pendingKeys.set(kms, pending);
+  await pending;
   // Without a new key this fails again, unless another Temporal worker has created the first key in the meantime.
   return seal();
 }
@@ -146,10 +148,15 @@ export async function sealCreatingFirstKey<T>(
 /** KMS key creations in progress, shared because the five CAs of a new zone all need the key at the same time. */
 const pendingKeys = new WeakMap<KMSClient, Promise<void>>();
 
-function createKeyOnce(kms: KMSClient): Promise<void> {
-  const pending = pendingKeys.get(kms) ?? createAliasedKey(kms).finally(() => pendingKeys.delete(kms));
-  pendingKeys.set(kms, pending);
-  return pending;
+async function createKeyIfNeverUsed(
+  { s3, kms }: Pick<WorkerAwsClients, 's3' | 'kms'>,
+  bucket: string,
+  signal: AbortSignal,
+): Promise<void> {
+  // Old versions count too: a deleted document can be recovered, and then needs its key.
+  const listings = SEALED_FOLDERS.map((folder) => listObjectVersions(s3, bucket, folder, signal));
+  if (!(await Promise.all(listings)).flat().some(({ key }) => holdsSealedData(key)))
+    await createAliasedKey(kms);
 }
 
 /**
