@@ -34,9 +34,8 @@ export function drillLines(zone: string, drills: readonly DrillSummary[]): strin
   if (drills.length === 0)
     return [`Drill: none yet; "zonewright etcd drill ${zone}" measures the recovery time`];
   return drills.map(({ operation, state, startedAt, error = '', result }) => {
-    const outcome = result
-      ? `recovered in ${recoveryTimeText(result)}`
-      : `${state}: ${printable(error.split('\n')[0] ?? '')}`;
+    const ending = state === 'failed' ? `failed: ${printable(error.split('\n')[0] ?? '')}` : state;
+    const outcome = result ? `recovered in ${recoveryTimeText(result)}` : ending;
     return `Drill ${operation}, ${formatTime(startedAt)}: ${outcome}`;
   });
 }
