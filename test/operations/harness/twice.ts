@@ -9,8 +9,16 @@ const MAY_DIFFER = new Set(['changeId', 'deleted', 'ended', 'startedAt', 'endedA
 const compared = (result: unknown): unknown =>
   JSON.parse(JSON.stringify(result ?? null, (key, value: unknown) => (MAY_DIFFER.has(key) ? null : value)));
 
-/** Activities whose results may differ, because they read live state or take a new snapshot each time. */
-const NOT_COMPARED = new Set(['sweep', 'instance.state', 'etcd.answers', 'etcd.restored', 'etcd.snapshot']);
+/** Activities whose results may differ, because they return live state or take a new snapshot each time. */
+const NOT_COMPARED = new Set([
+  'sweep',
+  'instance.state',
+  'etcd.answers',
+  'etcd.defragment',
+  'etcd.restored',
+  'etcd.snapshot',
+  'etcd.usage',
+]);
 
 /** Runs every activity twice, and fails it if the results differ. */
 export const twice = (activities: AnyActivities): AnyActivities =>
