@@ -5,15 +5,30 @@ import { InvalidInput } from '../domain/errors.ts';
 import { USER_INPUT_LIMITS } from '../domain/input/limits.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 
+/** A document that an input carries itself, in place of a file. */
+export interface InlineDocument {
+  /** Names the document in error messages. */
+  readonly name: string;
+  readonly contents: object;
+}
+
+/** The path of a file, or an inline document. */
+export type UserDocument = string | InlineDocument;
+
+export const documentName = (document: UserDocument): string =>
+  typeof document === 'string' ? document : document.name;
+
 /**
- * Reads a YAML or JSON file without validating it.
+ * Reads a YAML or JSON document without validating it.
  *
  * @param what describes the file in error messages, e.g. `the zone specification`
  * @param schema the schema that the caller will validate the result with; see `parseYaml`
  * @throws {InvalidInput} if the file is unreadable or is not valid YAML
  */
-export async function readYamlFile(path: string, what: string, schema?: z.ZodType): Promise<unknown> {
-  return parseYaml(await readUserFile(path, what), path, schema);
+export async function readYamlFile(file: UserDocument, what: string, schema?: z.ZodType): Promise<unknown> {
+  // An inline document goes through the parser too, which applies the limits and accepts the forms that a file may use.
+  const source = typeof file === 'string' ? await readUserFile(file, what) : JSON.stringify(file.contents);
+  return parseYaml(source, documentName(file), schema);
 }
 
 /** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */

@@ -14,6 +14,7 @@ import { uploadServicesSpec } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { assertNoUrlCredentialsInServices } from '../credentials-in-files.ts';
+import { documentName, type UserDocument } from '../yaml-file.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -35,10 +36,11 @@ export interface ApplyServicesOptions extends RollFlags {
  */
 export async function prepareApplyServices(
   sources: RequestDependencies,
-  file: string,
+  servicesFile: UserDocument,
   flags: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const services = await readServices(file);
+  const services = await readServices(servicesFile);
+  const file = documentName(servicesFile);
   const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
   assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);
   const known = { ...zoneState.recorded, ...services };

@@ -23,6 +23,7 @@ import {
   type PreparedZone,
 } from '../zones/prepare.ts';
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
+import { documentName, type UserDocument } from '../yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -30,11 +31,11 @@ import type { RequestDependencies } from './sources.ts';
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export const prepareCreateZone = async (
   sources: RequestDependencies,
-  file: string,
+  file: UserDocument,
 ): Promise<OperationRequest<'CreateZone'>> => {
   const { context } = sources;
   const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
-  return prepareCreateZoneFromSpec(sources, read, file);
+  return prepareCreateZoneFromSpec(sources, read, documentName(file));
 };
 
 /**

@@ -22,13 +22,21 @@ import type { RequestDependencies } from './sources.ts';
  * @param given each `key=value`, or `key-` to remove a label
  * @throws {InvalidInput} for labels that Kubernetes rejects or that are reserved
  */
-export async function prepareLabelNode(
-  { context }: RequestDependencies,
+export const prepareLabelNode = async (
+  sources: RequestDependencies,
   zone: string,
   name: string,
   given: readonly string[],
+): Promise<OperationRequest<'LabelNode'>> => prepareLabelChanges(sources, zone, name, labelsOf(given));
+
+/** Plans a change of node labels. @param changes the new value of each label; null removes it */
+export async function prepareLabelChanges(
+  { context }: RequestDependencies,
+  zone: string,
+  name: string,
+  changes: Readonly<Record<string, string | null>>,
 ): Promise<OperationRequest<'LabelNode'>> {
-  const labels = parse(labelChangesSchema, labelsOf(given), 'the labels');
+  const labels = parse(labelChangesSchema, changes, 'the labels');
   const manifest = await findActiveZone(zone, context);
   await assertBordersSupportOperation(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;

@@ -22,6 +22,7 @@ import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { describeImageTags } from '../zones/releases.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
+import { documentName, type UserDocument } from '../yaml-file.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -34,7 +35,7 @@ import type { RequestDependencies } from './sources.ts';
  */
 export async function prepareRecoverZone(
   sources: RequestDependencies,
-  file: string,
+  file: UserDocument,
   from: string,
 ): Promise<OperationRequest<'RecoverZone'>> {
   const { context } = sources;
@@ -42,7 +43,7 @@ export async function prepareRecoverZone(
   const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
   const secrets = [signInSecretName(zoneName(read.spec.zone))];
   const source = await findRecoverySource(context, { ...wanted, secrets });
-  const creation = await prepareCreateZoneFromSpec(sources, read, file);
+  const creation = await prepareCreateZoneFromSpec(sources, read, documentName(file));
   const { spec, facts } = newZoneOf(creation);
   const manifest = plannedManifest(planZone(spec, facts, nodeUserData), spec, facts);
   const [images, { names }] = await withAws(context, (aws) =>

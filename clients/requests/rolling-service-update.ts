@@ -7,6 +7,7 @@ import { requireService, readZoneState } from '../services/zone-state.ts';
 import { readServices, withContainerImages } from '../services/read-services.ts';
 import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
 import { assertNoUrlCredentialsInServices } from '../credentials-in-files.ts';
+import { documentName, type UserDocument } from '../yaml-file.ts';
 import type { OperationRequest } from './request.ts';
 import type { RollFlags } from './roll-options.ts';
 import { prepareServiceChange } from './service-change.ts';
@@ -14,7 +15,7 @@ import type { RequestDependencies } from './sources.ts';
 
 export interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the running spec. */
-  readonly file?: string;
+  readonly file?: UserDocument;
   /** New container images, each written as `<image>` or `<container>=<image>`. */
   readonly image?: readonly string[];
 }
@@ -36,7 +37,12 @@ export async function prepareRollingUpdate(
   const file = await servicesOfFile(service, flags);
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const recorded = requireService(zoneState.recorded, service, zoneState.zone);
-  assertNoUrlCredentialsInServices(file ?? {}, zoneState.recorded, flags.file ?? '', sources.progress);
+  assertNoUrlCredentialsInServices(
+    file ?? {},
+    zoneState.recorded,
+    documentName(flags.file ?? ''),
+    sources.progress,
+  );
   const given = file && resolveEndpoints(zoneState, file)[service];
   const spec = withContainerImages(service, given ?? recorded.spec, flags.image ?? []);
   return prepareServiceChange(sources, zoneState, { service, spec }, flags);
@@ -105,7 +111,7 @@ async function servicesOfFile(
   { file, image }: RollingUpdateOptions,
 ): Promise<ServicesSpec | undefined> {
   if (file !== undefined)
-    return { [service]: requireService(await readServices(file), service, `"${file}"`) };
+    return { [service]: requireService(await readServices(file), service, `"${documentName(file)}"`) };
   if (image !== undefined) return undefined;
   throw new ClientError(EXIT.usage, `Cannot roll "${service}": no image or file is specified`, {
     expectation: '--image or --file; use "service restart" to replace instances without a change',

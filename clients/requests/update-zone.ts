@@ -11,6 +11,7 @@ import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '..
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { prepareZoneSpecForUpdate } from '../credentials-in-files.ts';
+import { documentName, type UserDocument } from '../yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertImageAndInstanceTypesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
@@ -29,10 +30,11 @@ import { assertEtcdQuotaApplies } from './etcd-quota.ts';
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepareUpdateZone(
   sources: RequestDependencies,
-  file: string,
+  zoneFile: UserDocument,
   { image = false }: { readonly image?: boolean } = {},
 ): Promise<OperationRequest<'UpdateZone'>> {
-  const read = await readExistingZoneSpec(file);
+  const read = await readExistingZoneSpec(zoneFile);
+  const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);

@@ -15,6 +15,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { documentName, type UserDocument } from '../yaml-file.ts';
 import { carryOverLines, deletedSchedulesText, readZoneAutomation } from './zone-schedules.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { findDnsNamesPointingAtZone, listRecordSets } from '../zones/environment.ts';
@@ -32,7 +33,7 @@ import { assertImageRestoresObjects, objectsText } from './upgrade-objects.ts';
 
 export interface UpgradeOptions {
   /** Zone file of the new zone. Default: the old zone's spec. */
-  readonly file?: string;
+  readonly file?: UserDocument;
   /** AMI id that overrides the image in the spec. */
   readonly image?: string;
   /** How long to wait, in milliseconds, with the new zone serving before the old zone can be destroyed. */
@@ -58,7 +59,7 @@ export async function prepareUpgradeZone(
   const { bucket } = context.store;
   const manifest = await findActiveZone(name, context);
   const free = await withAws(context, (aws) => firstFreeZoneIndex(context, aws));
-  const where = file ?? `a copy of ${manifest.zone}`;
+  const where = documentName(file ?? `a copy of ${manifest.zone}`);
   const read = await wantedZone(manifest, free, { file, image });
   if (read.spec.zone === manifest.spec.zone) {
     const expected = `a number other than that of the zone being replaced; ${free} is free`;
@@ -160,7 +161,7 @@ function requestOf(
 async function wantedZone(
   { zone, spec }: ZoneManifest,
   free: number,
-  { file, image }: { readonly file: string | undefined; readonly image: string | undefined },
+  { file, image }: { readonly file: UserDocument | undefined; readonly image: string | undefined },
 ): Promise<LoadedZoneSpec> {
   if (file === undefined && image === undefined)
     throw new ClientError(EXIT.usage, `Cannot upgrade zone "${zone}": no image or file is specified`, {

@@ -9,15 +9,16 @@ import {
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
-import { readYamlFile } from '../yaml-file.ts';
+import { documentName, readYamlFile, type UserDocument } from '../yaml-file.ts';
 
 /**
  * Reads `services.yml`.
  *
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
-export async function readServices(path: string): Promise<ServicesSpec> {
-  const written = await readYamlFile(path, 'the services', servicesSchema);
+export async function readServices(file: UserDocument): Promise<ServicesSpec> {
+  const path = documentName(file);
+  const written = await readYamlFile(file, 'the services', servicesSchema);
   // Plans and records index plain objects by service name, where "constructor" would find the inherited function.
   if (Object.hasOwn(written ?? {}, 'constructor'))
     throw new InvalidInput(path, [

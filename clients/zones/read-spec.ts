@@ -6,7 +6,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { existingZoneSpecSchema, zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
-import { readYamlFile } from '../yaml-file.ts';
+import { documentName, readYamlFile, type UserDocument } from '../yaml-file.ts';
 
 export interface LoadedZoneSpec {
   readonly spec: ZoneSpec;
@@ -17,25 +17,30 @@ export interface LoadedZoneSpec {
 }
 
 /**
- * Reads a zone's specification from a YAML or JSON file.
+ * Reads a zone's specification from a YAML or JSON file, or from an inline document.
  *
  * @param freeIndex supplies the zone number if an otherwise valid file has none. If omitted, such a file is rejected.
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
-export async function readZoneSpec(path: string, freeIndex?: () => Promise<number>): Promise<LoadedZoneSpec> {
-  return readWith(zoneSpecSchema, path, freeIndex);
+export async function readZoneSpec(
+  file: UserDocument,
+  freeIndex?: () => Promise<number>,
+): Promise<LoadedZoneSpec> {
+  return readWith(zoneSpecSchema, file, freeIndex);
 }
 
 /** Reads the file of an existing zone, whose Kubernetes version may no longer be supported. */
-export const readExistingZoneSpec = (path: string): Promise<LoadedZoneSpec> =>
-  readWith(existingZoneSpecSchema, path);
+export const readExistingZoneSpec = (file: UserDocument): Promise<LoadedZoneSpec> =>
+  readWith(existingZoneSpecSchema, file);
 
 async function readWith(
   schema: z.ZodType<ZoneSpec>,
-  path: string,
+  file: UserDocument,
   freeIndex?: () => Promise<number>,
 ): Promise<LoadedZoneSpec> {
-  const document = await readYamlFile(path, 'the zone specification', schema);
+  const path = documentName(file);
+  const document = await readYamlFile(file, 'the zone specification', schema);
+  if (typeof file !== 'string') refuseFileReferences(document, path);
   const isAnyZone = freeIndex !== undefined && isRecord(document) && !('zone' in document);
   const [spec, recipeFolder] = await validateAll(path, [
     () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),
@@ -51,6 +56,20 @@ const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const imageRecipe = z.object({ image: z.object({ recipe: z.string().min(1) }) });
+
+/** An inline document has no folder, so it must not refer to files of the computer that happens to read it. */
+function refuseFileReferences(document: unknown, name: string): void {
+  const recipe = imageRecipe.safeParse(document).data?.image.recipe;
+  if (recipe !== undefined && recipe !== BUILTIN_RECIPE) {
+    const expected = `"${BUILTIN_RECIPE}", or an AMI in "image.id": only a zone file can name a recipe folder`;
+    throw new InvalidInput(name, [{ path: 'image.recipe', value: recipe, expected }]);
+  }
+  if (isRecord(document) && document['resources'] !== undefined) {
+    // The value is not quoted, because it can hold secrets.
+    const expected = 'no "resources": only a zone file can name manifests and charts';
+    throw new InvalidInput(name, [{ path: 'resources', value: '…', expected }]);
+  }
+}
 
 /** Works on the unvalidated document, so that a missing recipe is reported together with other errors. */
 async function findRecipeFolder(document: unknown, path: string): Promise<string | undefined> {
