@@ -1,4 +1,3 @@
-import { z } from 'zod';
 import { formatUserIdentity } from './text/actors.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
@@ -31,6 +30,13 @@ export interface AnsweredQuestion {
   readonly actor: string;
   /** The actor's display name, if the actor is an id. */
   readonly actorName?: string;
+  readonly reason: string;
+  readonly at: string;
+}
+
+/** A signal that the operation did not apply. A signal has no response, so the operation shows the reason. */
+export interface RefusedSignal {
+  readonly signal: string;
   readonly reason: string;
   readonly at: string;
 }
@@ -106,13 +112,6 @@ export interface ContinueAsNewStatus {
   readonly decisions: readonly AnsweredQuestion[];
   readonly questions: number;
 }
-
-export const operationControlArgs = z.strictObject({
-  actor: z.string().min(1),
-  actorName: z.string().min(1).optional(),
-  reason: z.string().default(''),
-});
-export const decisionArgsSchema = operationControlArgs.extend({ question: z.string(), choice: z.string() });
 
 export const pausedByUser = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
   actor: by,

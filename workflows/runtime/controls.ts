@@ -1,34 +1,62 @@
-import { ApplicationFailure, setHandler } from '@temporalio/workflow';
-import { operationControlArgs, decisionArgsSchema, formatPausedBy } from '../../domain/explain.ts';
-import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
-import { hasEnded } from '../../domain/operations/states.ts';
-import type { OperationStatus } from './status.ts';
+/**
+ * The controls of a running operation: pause, resume, abort and decide. Each is one validate-and-apply pair that serves
+ * both its update and its signal. A message is parsed, validated, authorized, validated again, and applied.
+ */
 import {
-  abortUpdate,
-  decideUpdate,
-  explainQuery,
-  pauseUpdate,
-  progressQuery,
-  resumeUpdate,
-  type ControlArgs,
-} from './messages.ts';
+  ApplicationFailure,
+  CancellationScope,
+  currentUpdateInfo,
+  defineSignal,
+  defineUpdate,
+  patched,
+  setHandler,
+  TemporalFailure,
+} from '@temporalio/workflow';
+import { formatPausedBy } from '../../domain/explain.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import {
+  ANSWER_MESSAGES,
+  controlLimitError,
+  CONTROLS,
+  parseControlMessage,
+  type ControlMessage,
+  type ControlMessageName,
+  type ControlName,
+} from '../../domain/operations/control-messages.ts';
+import { hasEnded } from '../../domain/operations/states.ts';
+import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
+import { explainQuery, progressQuery } from './messages.ts';
+import type { OperationStatus } from './status.ts';
+
+/** The sender of a control, as the operation records it. Every field is copied into the decision. */
+export interface ControlSender {
+  readonly actor: string;
+  readonly actorName?: string | undefined;
+}
+
+/**
+ * Checks that the sender may apply a control that is otherwise valid. For `decide`, `question` and `choice` are set.
+ * It resolves to the sender to record, or rejects with a `TemporalFailure` that says why the control is refused.
+ *
+ * @param messageId identifies the message within the run
+ * @returns `undefined`, synchronously, if there is nothing to check: the control then applies in the same workflow task
+ */
+export type AuthorizeControl = (
+  message: ControlMessage,
+  messageId: string,
+) => Promise<ControlSender> | undefined;
+
+interface Control {
+  /** Throws if the control cannot be applied now. Changes nothing. */
+  validate(message: ControlMessage): void;
+  /** Returns the response to an update. */
+  apply(message: ControlMessage, sender: ControlSender): string;
+}
 
 const refuse = (message: string) => ApplicationFailure.nonRetryable(message, 'Declined');
 
-/** Throws if an update's arguments exceed the input limits. Call it only in update validators, which replay skips. */
-function mustBeWithinLimits(args: ControlArgs): void {
-  const issue = inputLimitIssue(args);
-  if (issue !== undefined) throw refuse(`Invalid ${issue.path}: expected ${issue.expected}`);
-}
-
-/** Returns text that names who already answered the question and how, or an empty string if it was not answered. */
-function earlierAnswerText({ decisions }: OperationStatus, question: string): string {
-  const decision = decisions.findLast((one) => one.question === question);
-  return decision === undefined
-    ? ''
-    : `${formatUserIdentity(decision)} has already decided "${decision.choice}", `;
-}
+/** Patch id. Older runs ignored these signals. */
+const CONTROL_SIGNALS = 'control-signals';
 
 /** The status line that an aborted operation shows during its rollback. */
 export const ABORTED_OPERATION_STATUS_LINE = 'aborted: undoing what was done';
@@ -39,95 +67,135 @@ export function abortReasonText({ decisions }: OperationStatus): string {
   return decision?.reason ? ` (${formatUserIdentity(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
-/**
- * Installs the `explain` and `progress` queries and the pause, resume, abort and decide updates, with their
- * validators.
- */
-export function installOperationHandlers(status: OperationStatus, abort: () => void): void {
-  let aborting = false;
-  const ended = () => hasEnded(status.phase);
-  const mustBeOpen = () => {
-    if (ended()) throw refuse(`Cannot change an operation that has ended (${status.phase})`);
+/** Installs the `explain` and `progress` queries, and every control as an update and as a signal. */
+export function installOperationHandlers(
+  status: OperationStatus,
+  abort: () => void,
+  authorize: AuthorizeControl = () => undefined,
+): void {
+  const controls = createControls(status, abort);
+  let signals = 0;
+
+  /** Parses a payload. An answer that names no question is bound to the one that is open now. */
+  const read = (name: ControlMessageName, payload: unknown): ControlMessage => {
+    const message = parseControlMessage(name, payload);
+    if ('error' in message) throw refuse(message.error);
+    if (message.control !== 'decide') return message;
+    return { ...message, question: message.question ?? status.question?.id };
   };
-  const mustBeControl = (args: ControlArgs) => {
-    if (!operationControlArgs.safeParse(args).success)
-      throw refuse('Invalid arguments: expected {actor, reason}');
-    mustBeWithinLimits(args);
-    mustBeOpen();
-    if (status.phase === 'undoing') throw refuse('Cannot change an operation while it is rolling back');
+  const validate = (message: ControlMessage): void => {
+    const tooLong = controlLimitError(message);
+    if (tooLong !== undefined) throw refuse(tooLong);
+    controls[message.control].validate(message);
   };
+  const authorizeAndApply = (message: ControlMessage, messageId: string): string | Promise<string> => {
+    const control = controls[message.control];
+    const authorized = authorize(message, messageId);
+    if (authorized === undefined)
+      return control.apply(message, { actor: message.actor, actorName: message.actorName });
+    return authorized.then((sender) => {
+      // The operation went on during the check: the question might be closed, or a commit point reached.
+      control.validate(message);
+      return control.apply(message, sender);
+    });
+  };
+
   setHandler(explainQuery, () => status.explain());
   setHandler(progressQuery, () => status.progress());
-  setHandler(
-    pauseUpdate,
-    ({ actor, actorName, reason = '' }) => {
-      status.pause({
-        by: actor,
-        ...(actorName === undefined ? {} : { byName: actorName }),
-        reason,
-        since: new Date().toISOString(),
-      });
-      return 'paused before its next step';
-    },
-    {
-      validator: (args) => {
-        mustBeControl(args);
+  for (const name of [...CONTROLS, ...ANSWER_MESSAGES]) {
+    setHandler(
+      defineUpdate<string, [unknown]>(name),
+      (payload) => authorizeAndApply(read(name, payload), `update-${currentUpdateInfo()?.id}`),
+      { validator: (payload) => validate(read(name, payload)) },
+    );
+    setHandler(defineSignal<[unknown]>(name), async (payload) => {
+      if (!patched(CONTROL_SIGNALS)) return;
+      try {
+        const message = read(name, payload);
+        validate(message);
+        await CancellationScope.nonCancellable(async () => authorizeAndApply(message, `signal-${++signals}`));
+      } catch (error) {
+        // A failure that left a signal handler would fail the whole workflow.
+        if (!(error instanceof TemporalFailure)) throw error;
+        status.refuseSignal(name, reasonOf(error));
+      }
+    });
+  }
+}
+
+function createControls(status: OperationStatus, abort: () => void): Record<ControlName, Control> {
+  let aborting = false;
+  const mustNotHaveEnded = () => {
+    if (hasEnded(status.phase)) throw refuse(`Cannot change an operation that has ended (${status.phase})`);
+  };
+  const mustBeRunning = () => {
+    mustNotHaveEnded();
+    if (status.phase === 'undoing') throw refuse('Cannot change an operation while it is rolling back');
+  };
+  return {
+    pause: {
+      validate() {
+        mustBeRunning();
         if (status.paused) throw refuse(`Cannot pause: paused already by ${formatPausedBy(status.paused)}`);
       },
+      apply({ reason }, { actor, actorName }) {
+        status.pause({
+          by: actor,
+          ...(actorName === undefined ? {} : { byName: actorName }),
+          reason,
+          since: new Date().toISOString(),
+        });
+        return 'paused before its next step';
+      },
     },
-  );
-  setHandler(
-    resumeUpdate,
-    () => {
-      status.resume();
-      return 'resumed';
-    },
-    {
-      validator: (args) => {
-        mustBeControl(args);
+    resume: {
+      validate() {
+        mustBeRunning();
         if (!status.paused) throw refuse('Cannot resume: the operation is not paused');
       },
+      apply() {
+        status.resume();
+        return 'resumed';
+      },
     },
-  );
-  setHandler(
-    abortUpdate,
-    ({ actor, actorName, reason = '' }) => {
-      aborting = true;
-      status.decided({ question: 'abort', choice: 'abort', actor, actorName, reason });
-      status.undoing(ABORTED_OPERATION_STATUS_LINE);
-      abort();
-      return 'aborting: what was done is being undone';
-    },
-    {
-      validator: (args) => {
-        if (aborting && !ended()) throw refuse('Cannot abort: the operation is already being aborted');
-        mustBeControl(args);
+    abort: {
+      validate() {
+        mustNotHaveEnded();
+        if (aborting) throw refuse('Cannot abort: the operation is already being aborted');
+        mustBeRunning();
         if (status.noReturn !== undefined) throw refuse(`Cannot abort: ${status.noReturn}`);
       },
-    },
-  );
-  setHandler(
-    decideUpdate,
-    ({ question, choice, reason = '', actor, actorName }) => {
-      status.decided({ question, choice, reason, actor, actorName });
-      return `decided: ${choice}`;
-    },
-    {
-      validator: (args) => {
-        if (!decisionArgsSchema.safeParse(args).success)
-          throw refuse('Cannot decide: expected {question, choice, reason, actor}');
-        mustBeWithinLimits(args);
-        mustBeOpen();
-        const { question } = status;
-        if (question === undefined || question.id !== args.question) {
-          throw refuse(
-            `Cannot decide "${args.question}": ${question ? `the open question is "${question.id}"` : `${earlierAnswerText(status, args.question)}no question is open`}`,
-          );
-        }
-        if (!question.choices.includes(args.choice)) {
-          throw refuse(`Cannot decide "${args.choice}": expected ${question.choices.join(', ')}`);
-        }
+      apply({ reason }, sender) {
+        aborting = true;
+        status.decided({ question: 'abort', choice: 'abort', reason, ...sender });
+        status.undoing(ABORTED_OPERATION_STATUS_LINE);
+        abort();
+        return 'aborting: what was done is being undone';
       },
     },
-  );
+    decide: {
+      validate({ question: id, choice = '' }) {
+        mustNotHaveEnded();
+        const { question } = status;
+        if (id === undefined) throw refuse(`Cannot decide "${choice}": no question is open`);
+        if (question === undefined)
+          throw refuse(`Cannot decide "${id}": ${earlierAnswerText(status, id)}no question is open`);
+        if (question.id !== id) throw refuse(`Cannot decide "${id}": the open question is "${question.id}"`);
+        if (!question.choices.includes(choice))
+          throw refuse(`Cannot decide "${choice}": expected ${question.choices.join(', ')}`);
+      },
+      apply({ question = '', choice = '', reason }, sender) {
+        status.decided({ question, choice, reason, ...sender });
+        return `decided: ${choice}`;
+      },
+    },
+  };
+}
+
+/** Returns text that names who already answered the question and how, or an empty string if it was not answered. */
+function earlierAnswerText({ decisions }: OperationStatus, question: string): string {
+  const decision = decisions.findLast((one) => one.question === question);
+  return decision === undefined
+    ? ''
+    : `${formatUserIdentity(decision)} has already decided "${decision.choice}", `;
 }

@@ -18,9 +18,12 @@ import {
   type ContinueAsNewStatus,
   type OperationProgress,
   type OperationQuestion,
+  type RefusedSignal,
   type StepView,
   type OperationWait,
 } from '../../domain/explain.ts';
+import { truncateMiddle } from '../../domain/failures/failure.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
@@ -55,6 +58,8 @@ class StatusPublisher {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.state]: [explanation.state] });
   }
 }
+
+const MAX_REFUSED_SIGNALS = 3;
 
 const now = (): string => new Date().toISOString();
 /** The state of each step, as shown in the operation's progress. */
@@ -167,6 +172,7 @@ export class OperationStatus {
   readonly #waits = new OperationWaits(() => this.#publish());
   readonly #publisher = new StatusPublisher();
   readonly #decisions: AnsweredQuestion[] = [];
+  #refusedSignals: readonly RefusedSignal[] = [];
   #phase: OperationPhase = 'running';
   #undoing = '';
   #paused: Explanation['paused'];
@@ -238,9 +244,16 @@ export class OperationStatus {
   decided({
     actorName,
     ...decision
-  }: Omit<AnsweredQuestion, 'at' | 'actorName'> & { actorName: string | undefined }) {
+  }: Omit<AnsweredQuestion, 'at' | 'actorName'> & { actorName?: string | undefined }) {
     this.#decisions.push({ ...decision, ...(actorName === undefined ? {} : { actorName }), at: now() });
     if (this.#question?.id === decision.question) this.#question = undefined;
+  }
+
+  /** Notes a signal that was not applied. Only the latest few are kept. */
+  refuseSignal(signal: string, reason: string): void {
+    const refused = { signal: truncate(signal, 60), reason: truncateMiddle(reason, 500), at: now() };
+    this.#refusedSignals = [refused, ...this.#refusedSignals].slice(0, MAX_REFUSED_SIGNALS);
+    this.#publish();
   }
 
   /** Id of the next question about a failure. Ids are never reused, so a late answer cannot match a later question. */
