@@ -11,8 +11,6 @@ export interface FollowOptions {
   readonly wait?: number | undefined;
   /** Print one line per change even on a terminal, because other output is interleaved. */
   readonly plain?: boolean | undefined;
-  /** The run to follow (default: the latest). */
-  readonly runId?: string | undefined;
 }
 
 /** The operation's status when the command stops following it. Scripts check `state`. */

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { WorkflowHandle } from '@temporalio/client';
 import { parsePercent } from '../../clients/cli/shared/numbers.ts';
 import { parseDuration } from '../../clients/cli/shared/operation-options.ts';
 import { setLongTimeout } from '../../clients/long-timeout.ts';
 import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { parseDurationOption } from '../../clients/slack/commands.ts';
-import { followOperation } from '../../clients/terminal/follow.ts';
+import { followOperation } from '../../clients/cli/shared/follow.ts';
+import { OperationHandle } from '../../clients/library/operation-handle.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 
@@ -63,9 +63,11 @@ test('--wait 30d keeps following', async (t) => {
     signal.addEventListener('abort', () => ended.reject(new Error('stopped')));
     return ended.promise;
   };
-  const session = { client: { withAbortSignal }, context: { temporal: {} } } as unknown as TemporalSession;
-  const handle = { workflowId: 'create-zone03', describe: async () => ({ runId: 'r' }) } as WorkflowHandle;
-  const following = followOperation(session, handle, { wait: 30 * DAY, plain: true }).catch(() => undefined);
+  const run = { workflowId: 'create-zone03', runId: 'r', status: { name: 'RUNNING' }, raw: {} };
+  const workflow = { getHandle: () => ({ describe: async () => run }) };
+  const session = { client: { withAbortSignal, workflow }, context: { temporal: {} } };
+  const operation = new OperationHandle(session as unknown as TemporalSession, run.workflowId);
+  const following = followOperation(operation, { wait: 30 * DAY, plain: true }).catch(() => undefined);
   assert.equal(await Promise.race([following, sleep(100, 'still following')]), 'still following');
   ended.reject(new Error('the test is over'));
   await following;

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, Connection, type ConnectionOptions } from '@temporalio/client';
-import { followOperation } from '../../clients/terminal/follow.ts';
+import { followOperation } from '../../clients/cli/shared/follow.ts';
+import { OperationHandle } from '../../clients/library/operation-handle.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import type { Held } from '../workflows/toy-cloud.ts';
@@ -119,13 +120,9 @@ test('following an idle operation queries its worker only once', async () => {
   Object.assign(process.env, toys.env);
   calls.length = 0;
   const seconds = 5;
-  const outcome = await followOperation(
-    { client, context: loadContext() },
-    client.workflow.getHandle(run.id),
-    {
-      wait: seconds * 1_000,
-    },
-  );
+  const outcome = await followOperation(new OperationHandle({ client, context: loadContext() }, run.id), {
+    wait: seconds * 1_000,
+  });
   await connection.close();
   assert.equal(outcome.state, 'running');
   const count = (name: string): number => calls.filter((call) => call === name).length;
@@ -151,7 +148,7 @@ test('following an operation survives a temporary Temporal outage', async () => 
   });
   const client = new Client({ connection });
   Object.assign(process.env, toys.env);
-  const following = followOperation({ client, context: loadContext() }, client.workflow.getHandle(run.id));
+  const following = followOperation(new OperationHandle({ client, context: loadContext() }, run.id));
   await new Promise((resolve) => setTimeout(resolve, 1_000));
   isDown = true;
   await eventually(

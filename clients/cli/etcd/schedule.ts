@@ -135,11 +135,12 @@ interface TriggerOptions {
 
 async function trigger(output: Output, id: string, options: TriggerOptions): Promise<ExitCode> {
   const { triggerSchedule } = await import('../../schedules/control-schedule.ts');
-  const { followOperation } = await import('../../terminal/follow.ts');
+  const { OperationHandle } = await import('../../library/operation-handle.ts');
+  const { followOperation } = await import('../shared/follow.ts');
   return withTemporal(async (session) => {
     const { client } = session;
     const operation = await triggerSchedule(client, id);
-    const outcome = await followOperation<unknown>(session, client.workflow.getHandle(operation), options);
+    const outcome = await followOperation(new OperationHandle(session, operation), options);
     return reportOutcome(output, outcome, options, () => `${operation}: done`);
   });
 }

@@ -1,7 +1,6 @@
 /** `zonewright op`: inspects and controls operations. This file holds the group, `op clean-up` and `op explain`. */
 import type { CliCommand } from '../shared/command.ts';
-import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
-import type { OperationStatusWithSource } from '../../operations/explain.ts';
+import { withTemporal } from '../../../connections/session.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { addAbortCommand, addPauseOrResumeCommand, addOperationDecisionCommands } from './decide.ts';
 import { addOpListCommands } from './list.ts';
@@ -47,18 +46,9 @@ function addExplainCommand(op: CliCommand): void {
     .action(
       commandAction(async (output, id: string) => {
         const { formatExplainOutput } = await import('../../terminal/explanation.ts');
-        const explained = await withTemporal((session) => explain(session, id));
+        const { OperationHandle } = await import('../../library/operation-handle.ts');
+        const explained = await withTemporal((session) => new OperationHandle(session, id).explain());
         output.result({ format: 'explanation/1', ...explained }, formatExplainOutput(explained));
       }),
     );
-}
-
-/** Explains an operation's status. Reads its record in the zone store if Temporal has deleted its history. */
-async function explain(session: TemporalSession, id: string): Promise<OperationStatusWithSource> {
-  const { explainOperation } = await import('../../operations/explain.ts');
-  const { withStoredOperationFallback } = await import('../../operations/history.ts');
-  const { operationStatusFromRecord } = await import('../../operations/records.ts');
-  const found = await withStoredOperationFallback(session, id, explainOperation(session.client, id));
-  if (!('workflowId' in found)) return found;
-  return { explanation: operationStatusFromRecord(found), from: 'record', unpolled: [] };
 }

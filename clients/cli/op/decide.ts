@@ -1,12 +1,7 @@
 /** `zonewright op decide`, `pause`, `resume` and `abort`: commands that control a running operation. */
 import type { CommandOptions } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
-import type { Explanation } from '../../../domain/explain.ts';
-import { hasEnded } from '../../../domain/operations/states.ts';
-import { formatUserIdentity } from '../../../domain/text/actors.ts';
-import { formatTime } from '../../../domain/text/time.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { reasonOption } from '../shared/operation-options.ts';
@@ -55,35 +50,11 @@ const withQuestion = (command: CliCommand): CliCommand =>
     .addOption(reasonOption());
 
 async function decide(output: Output, id: string, choice: string, options: DecideOptions): Promise<void> {
-  const { controlOperation } = await import('../../operations/controls.ts');
-  const { explainOperation } = await import('../../operations/explain.ts');
-  await withTemporal(async ({ client }) => {
-    const question =
-      options.question ?? openQuestion((await explainOperation(client, id)).explanation, choice);
-    const answer = await controlOperation(client, id, 'decide', { question, choice, reason: options.reason });
-    output.result({ format: 'decision/1', operation: id, question, choice, answer }, answer);
-  });
-}
-
-/** Returns the id of the operation's open question. @throws {ClientError} if no open question offers `choice` */
-function openQuestion({ operation, state, question, decisions }: Explanation, choice: string): string {
-  if (question?.choices.includes(choice)) return question.id;
-  if (question !== undefined) {
-    throw new ClientError(
-      EXIT.usage,
-      `Cannot decide "${choice}" for "${operation}": the operation asks "${question.text}"`,
-      {
-        expectation: `one of ${question.choices.join(', ')}`,
-      },
-    );
-  }
-  const last = decisions.at(-1);
-  const ended = hasEnded(state) ? `it has ended (${state})` : 'it has no open question';
-  const by =
-    last === undefined
-      ? ''
-      : `; ${formatUserIdentity(last)} decided "${last.choice}" at ${formatTime(last.at)} UTC`;
-  throw new ClientError(EXIT.refused, `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
+  const { OperationHandle } = await import('../../library/operation-handle.ts');
+  const { question, reply: answer } = await withTemporal((session) =>
+    new OperationHandle(session, id).answer(choice, { question: options.question, reason: options.reason }),
+  );
+  output.result({ format: 'decision/1', operation: id, question, choice, answer }, answer);
 }
 
 export function addPauseOrResumeCommand(op: CliCommand, control: 'pause' | 'resume'): void {
@@ -122,7 +93,7 @@ async function send(
   control: 'pause' | 'resume' | 'abort',
   reason: string,
 ): Promise<void> {
-  const { controlOperation } = await import('../../operations/controls.ts');
-  const answer = await withTemporal(({ client }) => controlOperation(client, id, control, { reason }));
+  const { OperationHandle } = await import('../../library/operation-handle.ts');
+  const answer = await withTemporal((session) => new OperationHandle(session, id)[control]({ reason }));
   output.result({ format: 'control/1', operation: id, control, answer }, answer);
 }

@@ -58,15 +58,10 @@ async function show(
   const operation = await withStoredOperationFallback(session, name, describeOperation(client, name));
   if ('workflowId' in operation) return showRecord(output, operation);
   if (options.follow === true || options.wait !== undefined) {
-    const { followOperation } = await import('../../terminal/follow.ts');
+    const { OperationHandle } = await import('../../library/operation-handle.ts');
+    const { followOperation } = await import('../shared/follow.ts');
     const { formatOperationResult } = await import('../../terminal/explanation.ts');
-    const { id, endedAt } = operation;
-    // Do not pin the run id of an open operation: Temporal's Continue-As-New would give it a new one.
-    const runId = endedAt === undefined ? undefined : operation.runId;
-    const outcome = await followOperation<unknown>(session, client.workflow.getHandle(id, runId), {
-      ...options,
-      runId,
-    });
+    const outcome = await followOperation(new OperationHandle(session, operation.operation), options);
     return reportOutcome(output, outcome, options, formatOperationResult);
   }
   return showKnown(session, output, operation);

@@ -51,18 +51,18 @@ export async function startAndFollowOperation<T extends OperationType>(
     await approvePlans(invocation, [next]);
     return startAndFollowOperation(invocation, next);
   }
-  const client = await sources.temporal();
-  const { followOperation } = await import('../../terminal/follow.ts');
-  const session = { client, context: sources.context };
-  const handle = await request.start(client, asker);
+  const session = { client: await sources.temporal(), context: sources.context };
+  const { startRequest } = await import('../../library/start-request.ts');
+  const { followOperation } = await import('./follow.ts');
+  const operation = await startRequest<OperationResult<T>>(session, request, asker);
   if (options.log !== true || request.log === undefined)
-    return followOperation(session, handle, options, output.presenter);
+    return followOperation(operation, options, output.presenter);
   const ended = new AbortController();
   const logging = request.log(ended.signal).catch((error: unknown) => {
     sources.progress(`Cannot follow the log: ${String(error)}`);
   });
   try {
-    return await followOperation(session, handle, { ...options, plain: true });
+    return await followOperation(operation, { ...options, plain: true });
   } finally {
     ended.abort();
     await logging;

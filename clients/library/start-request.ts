@@ -1,0 +1,37 @@
+/** Starts a prepared request. The CLI, the Slack bot and the package's `Plan` all start operations here. */
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import type { TemporalSession } from '../../connections/session.ts';
+import { describeWorkflow, UnknownOperation } from '../operations/describe.ts';
+import type { StartableRequest } from '../requests/request.ts';
+import type { Requester } from '../requests/start-options.ts';
+import { OperationHandle } from './operation-handle.ts';
+
+/**
+ * @param requestId idempotency key: if the latest operation with the request's workflow id was started with this key, it
+ * is returned and nothing is started
+ */
+export async function startRequest<R = unknown>(
+  session: TemporalSession,
+  request: StartableRequest,
+  requester: Requester,
+  requestId?: string,
+): Promise<OperationHandle<R>> {
+  const isStarted = async (): Promise<boolean> =>
+    requestId !== undefined && (await requestIdOf(session, request.id)) === requestId;
+  try {
+    if (!(await isStarted())) await request.start(session.client, requester, requestId);
+  } catch (error) {
+    const isRefused = error instanceof ClientError && error.exitCode === EXIT.refused;
+    if (!isRefused || !(await isStarted())) throw error;
+  }
+  return new OperationHandle<R>(session, request.id);
+}
+
+async function requestIdOf({ client }: TemporalSession, id: string): Promise<unknown> {
+  try {
+    return (await describeWorkflow(client, id)).memo?.['request'];
+  } catch (error) {
+    if (error instanceof UnknownOperation) return undefined;
+    throw error;
+  }
+}
