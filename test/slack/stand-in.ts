@@ -1,6 +1,7 @@
 /**
- * A local stand-in for Slack. It stores messages, checks the bot's token, enforces Slack's size limits, and signs the
- * requests that it sends to the bot. Simulated clicks use the buttons in the stored messages.
+ * A local stand-in for Slack, with the app of examples/slack-app installed. It stores messages, checks the bot's tokens
+ * and scopes, and delivers requests over signed HTTP or Socket Mode. It refuses what exceeds Slack's limits, and
+ * `close()` fails the test if it had to. Simulated clicks use the buttons in the stored messages.
  */
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
@@ -8,6 +9,19 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { text as readText } from 'node:stream/consumers';
+import {
+  ACKNOWLEDGE_WITHIN_MS,
+  messageRefusal,
+  modalRefusal,
+  RESPONSE_URL_LIFETIME_MS,
+  RESPONSE_URL_USES,
+  responseRefusal,
+  TRIGGER_LIFETIME_MS,
+  type Refusal,
+} from './limits.ts';
+import { METHOD_SCOPES, readManifest } from './manifests.ts';
+import { SocketModeEndpoint } from './stand-in-socket.ts';
 
 export interface Button {
   readonly action_id: string;
@@ -34,15 +48,26 @@ interface View {
 
 type Args = Record<string, string | undefined>;
 
+/** A command or click that was sent to the bot. It has a trigger id and a response URL. */
+interface Interaction {
+  readonly user: string;
+  readonly at: number;
+  responses: number;
+  hasOpenedModal: boolean;
+}
+
+/** The only channel that the bot is a member of. */
 export const CHANNEL = 'C0OPERATIONS';
 const TEAM = 'T0STANDIN';
 const BOT = 'B0ZONEWRIGHT';
 
 export class SlackStandIn {
   readonly token = 'xoxb-stand-in-token';
+  readonly appToken = 'xapp-stand-in-token';
   readonly signingSecret = 'stand-in-signing-secret';
   /** Messages of the channel and of its threads, in order. */
   readonly messages: PostedMessage[] = [];
+  /** Messages that only one user sees, sent through a response URL or `chat.postEphemeral`. */
   readonly ephemeral: { readonly user: string; readonly text: string }[] = [];
   /** Replies that the bot posted to response URLs, in order. */
   readonly responses: Array<Record<string, unknown>> = [];
@@ -54,12 +79,24 @@ export class SlackStandIn {
   readonly limits = new Map<string, number>();
   /** Methods whose next call takes effect but loses its response. */
   readonly lost = new Set<string>();
+  /** Methods that fail with this error code for as long as they are listed. */
+  readonly errors = new Map<string, string>();
+  /** Requests of the bot that broke one of Slack's rules. A test that expects one must remove it. */
+  readonly violations: string[] = [];
+  readonly socket: SocketModeEndpoint;
+  /** Where requests are delivered, unless the bot is connected in Socket Mode. */
   botUrl = '';
+  /** Added to the clock, to make triggers and response URLs expire. */
+  skippedMs = 0;
+  readonly #manifest = readManifest('http');
+  /** By trigger id. */
+  readonly #interactions = new Map<string, Interaction>();
   readonly #server: Server;
   #count = 0;
 
   private constructor(server: Server) {
     this.#server = server;
+    this.socket = new SocketModeEndpoint(server);
   }
 
   static async open(): Promise<SlackStandIn> {
@@ -76,9 +113,11 @@ export class SlackStandIn {
   }
 
   async close(): Promise<void> {
+    this.socket.drop();
     this.#server.closeAllConnections();
     this.#server.close();
     await once(this.#server, 'close');
+    assert.deepEqual(this.violations, [], "the bot broke Slack's rules");
   }
 
   /** The top-level messages, without thread replies. */
@@ -95,34 +134,44 @@ export class SlackStandIn {
   /** Types `/zonewright <text>`. */
   command(
     text: string,
-    { user = 'U0ALICE', trigger = this.#next('trigger'), ...how }: DeliveryOptions & Sender = {},
+    {
+      user = 'U0ALICE',
+      channel = CHANNEL,
+      trigger = this.#next('trigger'),
+      ...how
+    }: DeliveryOptions & Sender = {},
   ) {
     const form = {
-      command: '/zonewright',
+      command: this.#manifest.features.slash_commands[0]?.command ?? '',
       text,
       user_id: user,
       user_name: user.slice(2).toLowerCase(),
-      channel_id: CHANNEL,
+      channel_id: channel,
       team_id: TEAM,
       trigger_id: trigger,
-      response_url: `${this.url}/response`,
+      response_url: this.#responseUrl(trigger, user),
       is_enterprise_install: 'false',
     };
-    return this.send(new URLSearchParams(form).toString(), how);
+    return this.#deliver('slash_commands', form, how);
   }
 
   /** Clicks a button. */
   click(
     button: Button,
-    { user = 'U0ALICE', trigger = this.#next('trigger'), ...how }: DeliveryOptions & Sender = {},
+    {
+      user = 'U0ALICE',
+      channel = CHANNEL,
+      trigger = this.#next('trigger'),
+      ...how
+    }: DeliveryOptions & Sender = {},
   ) {
     return this.#interact(
       {
         type: 'block_actions',
         user: { id: user, username: user.slice(2).toLowerCase(), team_id: TEAM },
         trigger_id: trigger,
-        channel: { id: CHANNEL, name: 'operations' },
-        response_url: `${this.url}/response`,
+        channel: { id: channel, name: 'operations' },
+        response_url: this.#responseUrl(trigger, user),
         actions: [{ ...button, type: 'button', block_id: 'b', action_ts: '1.1' }],
       },
       how,
@@ -163,7 +212,32 @@ export class SlackStandIn {
       token: 'unused',
       is_enterprise_install: false,
     };
-    return this.send(new URLSearchParams({ payload: JSON.stringify(whole) }).toString(), how);
+    return this.#deliver('interactive', whole, how);
+  }
+
+  /** Issues the response URL of a trigger. A redelivered request has the same one. */
+  #responseUrl(trigger: string, user: string): string {
+    if (!this.#interactions.has(trigger))
+      this.#interactions.set(trigger, { user, at: this.#now, responses: 0, hasOpenedModal: false });
+    return `${this.url}/response/${trigger}`;
+  }
+
+  /** Returns the HTTP status of the bot's acknowledgement; 200 in Socket Mode. */
+  async #deliver(
+    type: 'slash_commands' | 'interactive',
+    payload: object,
+    how: DeliveryOptions,
+  ): Promise<number> {
+    const began = Date.now();
+    const form = type === 'interactive' ? { payload: JSON.stringify(payload) } : { ...payload };
+    const status =
+      this.socket.connections > 0
+        ? await this.socket.deliver(type, payload).then(() => 200)
+        : await this.send(new URLSearchParams(form).toString(), how);
+    const ms = Date.now() - began;
+    if (ms > ACKNOWLEDGE_WITHIN_MS)
+      this.#refuse({ error: 'operation_timeout', detail: `acknowledged after ${ms} ms` });
+    return status;
   }
 
   /** Delivers a body to the bot, signed as Slack signs it. */
@@ -192,23 +266,24 @@ export class SlackStandIn {
   // The Web API.
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const chunks: Buffer[] = [];
-    for await (const chunk of request) chunks.push(chunk as Buffer);
-    const body = Buffer.concat(chunks).toString();
+    const body = await readText(request);
     const { pathname } = new URL(request.url ?? '/', this.url);
     const send = (status: number, document: object, headers: Record<string, string> = {}): void =>
       void response
         .writeHead(status, { 'content-type': 'application/json', ...headers })
         .end(JSON.stringify(document));
-    if (pathname === '/response') {
-      this.responses.push(JSON.parse(body) as Record<string, unknown>);
-      return send(200, { ok: true });
+    if (pathname.startsWith('/response/')) {
+      const refusal = this.#respond(pathname.slice('/response/'.length), body);
+      if (refusal === undefined) return send(200, { ok: true });
+      return send(refusal.error.endsWith('_url') ? 404 : 400, this.#refuse(refusal));
     }
     const method = pathname.replace('/api/', '');
     this.calls.push(method);
     const form = Object.fromEntries(new URLSearchParams(body)) as Args;
-    if (request.headers.authorization !== `Bearer ${this.token}`)
-      return send(200, { ok: false, error: 'invalid_auth' });
+    const token = method === 'apps.connections.open' ? this.appToken : this.token;
+    const error =
+      request.headers.authorization === `Bearer ${token}` ? this.errors.get(method) : 'invalid_auth';
+    if (error !== undefined) return send(200, { ok: false, error });
     const wait = this.limits.get(method);
     if (wait !== undefined) {
       this.limits.delete(method);
@@ -219,8 +294,41 @@ export class SlackStandIn {
     send(200, answer);
   }
 
+  /** Records a violation, and returns Slack's answer to it. */
+  #refuse({ error, detail }: Refusal): object {
+    this.violations.push(`${error}: ${detail}`);
+    // Printed at once, because the test is likely to time out while it waits for the refused message.
+    console.error(`Slack refuses a request with ${error}: ${detail}`);
+    return { ok: false, error, response_metadata: { messages: [`[ERROR] ${detail}`] } };
+  }
+
+  #respond(trigger: string, body: string): Refusal | undefined {
+    const interaction = this.#interactions.get(trigger);
+    if (interaction === undefined || this.#now - interaction.at > RESPONSE_URL_LIFETIME_MS)
+      return { error: 'expired_url', detail: trigger };
+    if (++interaction.responses > RESPONSE_URL_USES) return { error: 'used_url', detail: trigger };
+    const message = JSON.parse(body) as Record<string, unknown> & { readonly text?: string };
+    if (message['delete_original'] !== true) {
+      const refusal = responseRefusal(message);
+      if (refusal !== undefined) return refusal;
+      if (message['response_type'] !== 'in_channel')
+        this.ephemeral.push({ user: interaction.user, text: message.text ?? '' });
+    }
+    this.responses.push(message);
+    return undefined;
+  }
+
   #call(method: string, form: Args): object {
+    const missing = METHOD_SCOPES[method]?.find(
+      (scope) => !this.#manifest.oauth_config.scopes.bot.includes(scope),
+    );
+    if (missing !== undefined)
+      return this.#refuse({ error: 'missing_scope', detail: `${method} needs ${missing}` });
+    const refusal = method.startsWith('chat.') ? messageRefusal(contentOf(form)) : undefined;
+    if (refusal !== undefined) return this.#refuse(refusal);
     switch (method) {
+      case 'apps.connections.open':
+        return { ok: true, url: `${this.url.replace('http', 'ws')}${this.socket.issueTicket()}` };
       case 'auth.test':
         return { ok: true, user_id: 'U0BOT', bot_id: BOT, team_id: TEAM, team: 'stand-in', url: this.url };
       case 'chat.postMessage':
@@ -228,6 +336,7 @@ export class SlackStandIn {
       case 'chat.update':
         return this.#update(form);
       case 'chat.postEphemeral':
+        if (form['channel'] !== CHANNEL) return { ok: false, error: 'channel_not_found' };
         this.ephemeral.push({ user: form['user'] ?? '', text: form['text'] ?? '' });
         return { ok: true, message_ts: this.#next('') };
       case 'views.open':
@@ -239,10 +348,12 @@ export class SlackStandIn {
           ok: true,
           messages: this.messages.filter((one) => [one.ts, one.thread_ts].includes(form['ts'])).map(shown),
         };
-      case 'usergroups.users.list':
-        return { ok: true, users: this.groups.get(form['usergroup'] ?? '') ?? [] };
+      case 'usergroups.users.list': {
+        const users = this.groups.get(form['usergroup'] ?? '');
+        return users === undefined ? { ok: false, error: 'no_such_subteam' } : { ok: true, users };
+      }
       default:
-        return { ok: false, error: 'unknown_method' };
+        return this.#refuse({ error: 'unknown_method', detail: method });
     }
   }
 
@@ -269,9 +380,18 @@ export class SlackStandIn {
   }
 
   #open(form: Args): object {
-    if (!form['trigger_id']) return { ok: false, error: 'invalid_arguments' };
+    const trigger = form['trigger_id'] ?? '';
+    const interaction = this.#interactions.get(trigger);
+    if (interaction === undefined) return this.#refuse({ error: 'invalid_trigger_id', detail: trigger });
+    // A restarted bot cannot know that a redelivered click has been handled, so this is not a violation.
+    if (interaction.hasOpenedModal) return { ok: false, error: 'exchanged_trigger_id' };
+    const ageMs = this.#now - interaction.at;
+    if (ageMs > TRIGGER_LIFETIME_MS)
+      return this.#refuse({ error: 'expired_trigger_id', detail: `used after ${ageMs} ms` });
     const view = JSON.parse(form['view'] ?? '{}') as Omit<View, 'id'>;
-    if (view.private_metadata.length > 3_000) return { ok: false, error: 'invalid_arguments' };
+    const refusal = modalRefusal(view);
+    if (refusal !== undefined) return this.#refuse(refusal);
+    interaction.hasOpenedModal = true;
     this.views.push({ ...view, id: this.#next('V') });
     return { ok: true, view: this.views.at(-1) };
   }
@@ -288,6 +408,10 @@ export class SlackStandIn {
     return { ok: true, messages, response_metadata: { next_cursor: to < all.length ? String(to) : '' } };
   }
 
+  get #now(): number {
+    return Date.now() + this.skippedMs;
+  }
+
   #next(kind: string): string {
     return `${kind}${Date.now()}.${++this.#count}`;
   }
@@ -295,6 +419,7 @@ export class SlackStandIn {
 
 export interface Sender {
   readonly user?: string;
+  readonly channel?: string;
   readonly trigger?: string;
 }
 export interface DeliveryOptions {
@@ -312,21 +437,8 @@ const shown = ({ updates: _updates, ...message }: PostedMessage) => ({
   bot_id: BOT,
 });
 
-/** Enforces Slack's limits on the number of blocks and the length of texts and values. */
 function contentOf(form: Args) {
   const blocks = JSON.parse(form['blocks'] ?? '[]') as PostedMessage['blocks'];
-  assert.ok(blocks.length <= 50);
-  for (const block of blocks) {
-    const { text } = block as { text?: { text: string } };
-    if (text !== undefined) assert.ok(text.text.length > 0 && text.text.length <= 3_000);
-    const ids = (block.type === 'actions' ? (block.elements ?? []) : []).map(
-      ({ action_id: id, value = '', text: label }) => {
-        assert.ok(value.length <= 2_000 && label.text.length <= 75);
-        return id;
-      },
-    );
-    assert.equal(new Set(ids).size, ids.length, 'action ids are unique within a block');
-  }
   const metadata = form['metadata'];
   return {
     text: form['text'] ?? '',
