@@ -1,6 +1,8 @@
 /** The context file: how a process connects to an environment. Users write it; the sandbox generates its own. */
 import { z } from 'zod';
 import { accessUsersSchema } from './access.ts';
+import { approvalPolicySchema } from './approvals/policy.ts';
+import { approvalPolicyIssues } from './approvals/policy-issues.ts';
 import { deprecatedTemporalKeys } from './deprecated-keys.ts';
 import { REGION_PATTERN } from './aws/partitions.ts';
 import { WORKER_ROLES } from './aws/worker-roles.ts';
@@ -88,7 +90,7 @@ const replicaSchema = z
 /** The settings of the bucket that holds a second copy of each proven backup. */
 export type ReplicaSettings = z.output<typeof replicaSchema>;
 
-export const contextSchema = z.strictObject({
+const contextFields = z.strictObject({
   temporal: z
     .strictObject({
       address: hostAndPort.meta({ description: 'The Temporal frontend, as host:port.' }),
@@ -236,6 +238,10 @@ export const contextSchema = z.strictObject({
     description:
       'The users who can get kubectl or SSH access to zones, by name. This key takes effect only in the context of the "pki" Temporal worker, which signs their certificates. Default: none.',
   }),
+  approvals: approvalPolicySchema.exactOptional().meta({
+    description:
+      'The approval policy: who may start and approve operations. It takes effect only in the contexts of the "workflows" and "pki" Temporal workers. Default: anyone with access to Temporal may, and actors are not verified.',
+  }),
   sourceImage: z.string().min(3).exactOptional().meta({
     description:
       'The source AMI for image recipes that do not specify one: an AMI id, the name of an image in this account, or owner/name. Default: the official Debian 12 image.',
@@ -253,6 +259,11 @@ export const contextSchema = z.strictObject({
       description:
         "The DNS resolvers used to check the NS delegation of the domain, if the system's resolver cannot see the domain. Default: the system's resolver.",
     }),
+});
+
+export const contextSchema = contextFields.superRefine(({ approvals, people }, context) => {
+  if (approvals === undefined || context.issues.length > 0) return;
+  for (const issue of approvalPolicyIssues(approvals, people)) context.addIssue({ code: 'custom', ...issue });
 });
 
 export type ContextFile = z.output<typeof contextSchema>;

@@ -1,3 +1,4 @@
+import type { OperationActors } from './approvals/actors.ts';
 import { formatUserIdentity } from './text/actors.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
@@ -32,6 +33,8 @@ export interface AnsweredQuestion {
   readonly actorName?: string;
   readonly reason: string;
   readonly at: string;
+  /** Present if the actor's identity was verified. */
+  readonly verified?: true;
 }
 
 /** A signal that the operation did not apply. A signal has no response, so the operation shows the reason. */
@@ -70,7 +73,7 @@ export interface ActivityRetry {
 }
 
 /** The result of the `explain` query: what the operation waits for, until when, and what the user can do. */
-export interface Explanation {
+export interface Explanation extends OperationActors {
   readonly operation: string;
   readonly type: string;
   readonly actor: string;
