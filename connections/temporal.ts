@@ -5,6 +5,7 @@ import { getCACertificates } from 'node:tls';
 import type { Interceptor } from '@grpc/grpc-js';
 import { Client, Connection, defaultGrpcRetryOptions, makeGrpcRetryInterceptor } from '@temporalio/client';
 import type { ConnectionOptions } from '@temporalio/client';
+import { rememberContext } from './client-context.ts';
 import { cancelIfConnectionClosed } from './closed-calls.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
@@ -38,7 +39,7 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
       channelArgs: { 'grpc.enable_http_proxy': 0 },
     });
     const workflow = isTracingEnabled() ? [(await import('./tracing.ts')).tracingClientInterceptor] : [];
-    return new Client({ connection, namespace, interceptors: { workflow } });
+    return rememberContext(new Client({ connection, namespace, interceptors: { workflow } }), context);
   } catch (error) {
     throw temporalUnreachableError(context, error);
   }

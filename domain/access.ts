@@ -1,5 +1,6 @@
 /** User access to zones: identities, permission levels, and the short-lived certificates (a "pass") that users get. */
 import { z } from 'zod';
+import { sealedProofSchema } from './approvals/proof.ts';
 
 /**
  * Permission levels, each named after the ClusterRole that it grants. `cluster-admin` also gets a shell on machines.
@@ -28,7 +29,25 @@ export const accessUsersSchema = z.record(
 );
 export type AccessUsers = z.output<typeof accessUsersSchema>;
 
-/** The signed header that binds an STS request to one zone and one public key. */
+export function personWithArn(
+  people: AccessUsers,
+  aws: string,
+): { readonly person: string; readonly may: AccessLevel } | undefined {
+  const found = Object.entries(people).find(([, one]) => one.aws === aws);
+  return found && { person: found[0], may: found[1].may };
+}
+
+/** The headers of a signed STS `GetCallerIdentity` request. Sending it to STS reveals who signed it. */
+export const signedHeadersSchema = z.record(
+  z.string().max(100),
+  z
+    .string()
+    .max(4_000)
+    .regex(/^[ -~]*$/, 'printable ASCII characters'),
+);
+export type SignedHeaders = z.output<typeof signedHeadersSchema>;
+
+/** The signed header that binds an STS request to one purpose, such as one zone and one public key. */
 export const IDENTITY_PROOF_HEADER = 'x-zonewright-proves';
 
 export const accessRequestSchema = z.strictObject({
@@ -36,12 +55,56 @@ export const accessRequestSchema = z.strictObject({
   /** The user's RSA public key, in PEM format. The private key stays with the user. */
   publicKey: z.string().max(2_000),
   /**
-   * Headers of a signed STS `GetCallerIdentity` request. Sending it to STS reveals who signed it. The signature covers
-   * the zone and the public key, so the headers cannot be reused for another key.
+   * A signed STS request, whose signature covers the zone and the public key so that it cannot be reused for another
+   * key. It is encrypted for the pki workers, except by clients of 0.2.0 and for workers that have no key.
    */
-  proof: z.record(z.string().max(100), z.string().max(4_000)),
+  proof: z.union([sealedProofSchema, signedHeadersSchema]),
 });
 export type AccessRequest = z.output<typeof accessRequestSchema>;
+
+/**
+ * The input with which `LetIn` describes an ARN and grants nothing. It has the shape of an access request, because
+ * workers of 0.2.0 refuse that at once, and would let any other input or workflow type time out.
+ */
+export const describeActorRequest = (aws: string, zone = 'zone00'): AccessRequest => ({
+  zone,
+  publicKey: '',
+  proof: { describe: aws },
+});
+
+export const arnToDescribe = ({ proof }: AccessRequest): string | undefined =>
+  'describe' in proof ? proof['describe'] : undefined;
+
+/** What the pki workers know about an ARN, and how to encrypt a proof for them. */
+export interface ActorDescription {
+  /** The name under `people`. Absent if the ARN is not listed. */
+  readonly person?: string;
+  readonly may?: AccessLevel;
+  /** What the approval policy allows this person. Absent without a policy. */
+  readonly permissions?: readonly string[];
+  /** The key for which to encrypt proofs, in PEM format. */
+  readonly publicKey?: string;
+  /** Why there is no `publicKey`. */
+  readonly keyProblem?: string;
+}
+
+/** Who a user is in an environment, as `context login` reports it. */
+export interface Login {
+  readonly context: string;
+  readonly environment: string;
+  /** The ARN of the user's AWS identity. */
+  readonly aws: string;
+  /** When the AWS credentials expire. Absent if they do not, or if their source does not say. */
+  readonly expiresAt?: string;
+  /** The user's name under `people`; null if the ARN is not listed. Absent if the pki workers could not be asked. */
+  readonly person?: string | null;
+  /** The user's Kubernetes role in zones. */
+  readonly may?: AccessLevel;
+  /** What the approval policy allows the user. Absent without a policy. */
+  readonly permissions?: readonly string[];
+  /** Problems that keep the user from being verified. */
+  readonly warnings: readonly string[];
+}
 
 /** The text that the signed STS request is bound to. */
 export const accessRequestSignedText = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>): string =>

@@ -21,6 +21,7 @@ import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
+import { startProofStoreLoop } from './proof-store.ts';
 import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import type { WorkerTracing } from './spans.ts';
@@ -90,7 +91,7 @@ async function activitiesOf(
 ): Promise<AnyActivities> {
   if (host === 'workflows') return {};
   const clients = clientsOf(context, host, listeners);
-  const { store, dns, aws, people } = context;
+  const { store, dns, aws, people, approvals } = context;
   const quietMs =
     FENCE_CHECK_TTL_MS + Math.max(workerSettings.longestRequestMs, workerSettings.requestTimeoutMs);
   const stored = { ...workerSettings, quietMs, bucket: store.bucket };
@@ -101,7 +102,7 @@ async function activitiesOf(
     };
     return {
       ...createPkiActivities(clients, { ...stored, replica }),
-      ...accessMutations(clients, { ...stored, people }),
+      ...accessMutations(clients, { ...stored, people, approvals, environment: context.environment.name }),
     };
   }
   const temporal = await connectTemporal(context);
@@ -176,6 +177,8 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   if (config.hosts.includes('pki'))
     for (const loop of [runCertificateRenewalLoop, runOAuthCleanupLoop])
       void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
+  if (config.hosts.includes('pki'))
+    await startProofStoreLoop(clientsOf(config.context, 'pki'), config.context, ended.signal);
   if (config.hosts.includes('workflows'))
     await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
   for (const host of config.hosts)

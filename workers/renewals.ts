@@ -87,7 +87,7 @@ export async function runOAuthCleanupLoop(
 }
 
 /** Returns a logger that reports each problem only when it first appears. */
-function problemLogger(message: string): (problems: readonly string[]) => void {
+export function problemLogger(message: string): (problems: readonly string[]) => void {
   let logged: readonly string[] = [];
   return (problems) => {
     for (const error of problems) if (!logged.includes(error)) writeLog({ level: 'WARN', message, error });

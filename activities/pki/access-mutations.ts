@@ -1,38 +1,71 @@
-import { GetCallerIdentityCommand, type STSClient } from '@aws-sdk/client-sts';
-import type { HttpRequest } from '@smithy/types';
 import { Context } from '@temporalio/activity';
 import {
   accessRequestSchema,
   rbacGroupForAccessLevel,
   accessAuditRecordKey,
   accessRequestSignedText,
-  IDENTITY_PROOF_HEADER,
+  personWithArn,
+  type ActorDescription,
   type AccessRequest,
   type UserAccessCertificates,
   type AccessAuditRecord,
   type AccessUsers,
 } from '../../domain/access.ts';
+import { describePermissions } from '../../domain/approvals/permissions.ts';
+import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
+import { PROOF_PRIVATE_KEY } from '../../domain/approvals/proof-store.ts';
+import { sealedProofSchema, type VerifyActorInput } from '../../domain/approvals/proof.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
-import { ZonewrightError } from '../../domain/errors.ts';
-import { sha256Hex } from '../../domain/hash.ts';
+import { FAILURES, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { AuthorityId } from '../../domain/pki/authorities.ts';
 import { certificateAuthoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { isAlreadyExists } from '../cloud/aws/errors.ts';
+import { fromCloudError, isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { loadCaKeyPair } from './authority-store.ts';
 import { deriveSerial } from './authority.ts';
 import { backdatedNotBefore } from './certificate.ts';
+import { loadProofKey, openSealedHeaders } from './proof-key.ts';
 import { signPublicKey, requireStrongKey } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
+import { askStsForSigner, isBoundToText } from './sts-identity.ts';
+import { verifyActor } from './verify-actor.ts';
 
-/** The activity that issues credentials to users. It takes no zone lock, so it works while an operation is running. */
+type Clients = Pick<WorkerAwsClients, 's3' | 'kms' | 'sts'>;
+
+export interface AccessSettings {
+  readonly bucket: string;
+  /** The name of the environment. Without it, no proof is accepted. */
+  readonly environment?: string;
+  readonly people?: AccessUsers | undefined;
+  readonly approvals?: ApprovalPolicy | undefined;
+}
+
+/** The activities that identify users. They take no zone lock, so they work while an operation is running. */
 export const accessMutations = (
-  clients: Pick<WorkerAwsClients, 's3' | 'kms' | 'sts'>,
-  { bucket, people = {} }: { readonly bucket: string; readonly people?: AccessUsers | undefined },
+  clients: Clients,
+  { bucket, environment = '', people = {}, approvals }: AccessSettings,
 ) => ({
+  /** Checks who signed a start input or a control message, and spends the proof. */
+  'actor.verify': asActivity('verify a proof of identity', (input: VerifyActorInput) =>
+    verifyActor(clients, { bucket, environment, people }, input),
+  ),
+
+  /** Says what an ARN may do, and returns the public key for proofs. Creates that key on first use. */
+  'actor.describe': asActivity(
+    'describe a user',
+    async ({ aws }: { readonly aws: string }): Promise<ActorDescription> => {
+      const listed = personWithArn(people, aws);
+      return {
+        ...listed,
+        ...(approvals && { permissions: describePermissions(approvals, listed?.person ?? aws) }),
+        ...(await describeProofKey(clients, bucket)),
+      };
+    },
+  ),
+
   /**
    * Verifies the user's AWS identity, issues Kubernetes and SSH certificates valid for one hour, and writes an audit
    * record. A retry returns and records the same certificates.
@@ -40,10 +73,9 @@ export const accessMutations = (
   'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<UserAccessCertificates> => {
     const request = parse(accessRequestSchema, raw, 'the request for access to the zone');
     const { info, cancellationSignal: signal } = Context.current();
-    const aws = await callerOf(clients.sts, request, signal);
-    const [person, { may } = { may: undefined }] =
-      Object.entries(people).find(([, one]) => one.aws === aws) ?? [];
-    if (person === undefined || may === undefined)
+    const aws = await callerOf(clients, bucket, request, signal);
+    const listed = personWithArn(people, aws);
+    if (listed === undefined)
       throw new ZonewrightError(
         'GateFailed',
         `Cannot grant "${aws}" access to zone "${request.zone}": it is not listed under "people" in the context of the pki workers`,
@@ -53,8 +85,7 @@ export const accessMutations = (
     const record: AccessAuditRecord = {
       format: 1,
       zone,
-      person,
-      may,
+      ...listed,
       aws,
       serial: deriveSerial(zone, publicKey, issuedAt.toISOString()),
       issuedAt: issuedAt.toISOString(),
@@ -116,52 +147,37 @@ async function writeAuditRecord(
   }
 }
 
-// A user proves their identity by signing an STS GetCallerIdentity request, which the pki worker then sends to STS.
-
-/** Only these headers are forwarded to STS, so a request cannot be used to call another action or host. */
-const FORWARDED_HEADERS = new Set([
-  'authorization',
-  'host',
-  'content-type',
-  'x-amz-date',
-  'x-amz-security-token',
-  'x-amz-content-sha256',
-  'amz-sdk-invocation-id',
-  'amz-sdk-request',
-  'x-amz-user-agent',
-  IDENTITY_PROOF_HEADER,
-]);
-
 /**
  * Returns the ARN of the principal that signed an access request.
  *
- * @throws {ZonewrightError} `GateFailed` if it was signed for another zone or key. Errors from STS are passed on.
+ * @throws {ZonewrightError} `GateFailed` if it was signed for another zone or key, or if STS rejects it
  */
 async function callerOf(
-  sts: STSClient,
+  clients: Clients,
+  bucket: string,
   { proof, ...request }: AccessRequest,
   signal: AbortSignal,
 ): Promise<string> {
-  const signed = /SignedHeaders=([^,\s]+)/.exec(proof['authorization'] ?? '')?.[1]?.split(';') ?? [];
-  if (
-    !signed.includes(IDENTITY_PROOF_HEADER) ||
-    proof[IDENTITY_PROOF_HEADER] !== sha256Hex(accessRequestSignedText(request))
-  )
-    throw new ZonewrightError(
-      'GateFailed',
-      `Cannot grant access to zone "${request.zone}": the request was not signed for this zone and key`,
-    );
-  const command = new GetCallerIdentityCommand({});
-  const headers = Object.fromEntries(Object.entries(proof).filter(([name]) => FORWARDED_HEADERS.has(name)));
-  command.middlewareStack.add(
-    (next) => (args) => {
-      // Replace the worker's own signature with the user's.
-      const sent = args.request as HttpRequest;
-      sent.headers = { 'content-length': sent.headers['content-length'] ?? '', ...headers };
-      return next(args);
-    },
-    { name: 'asSigned', step: 'deserialize', priority: 'low' },
-  );
-  const { Arn = '' } = await sts.send(command, { abortSignal: signal });
-  return Arn;
+  const refusal = (reason: string): ZonewrightError =>
+    new ZonewrightError('GateFailed', `Cannot grant access to zone "${request.zone}": ${reason}`);
+  const { data: sealed } = sealedProofSchema.safeParse(proof);
+  const headers = sealed ? openSealedHeaders(await loadProofKey(clients, bucket, signal), sealed) : proof;
+  if (headers === undefined || !isBoundToText(headers, accessRequestSignedText(request)))
+    throw refusal('the request was not signed for this zone and key');
+  const signer = await askStsForSigner(clients.sts, headers, signal);
+  if ('rejection' in signer) throw refusal(signer.rejection);
+  return signer.aws;
+}
+
+/** Returns the public key for proofs, or why the worker cannot use it. Errors that a retry might fix are thrown. */
+async function describeProofKey(clients: Clients, bucket: string): Promise<ActorDescription> {
+  try {
+    const { publicKey } = await loadProofKey(clients, bucket, Context.current().cancellationSignal);
+    return { publicKey };
+  } catch (error) {
+    const known =
+      error instanceof ZonewrightError ? error : fromCloudError(`use "${PROOF_PRIVATE_KEY}"`, error);
+    if (known === undefined || FAILURES[known.type].retryable) throw error;
+    return { keyProblem: known.message };
+  }
 }

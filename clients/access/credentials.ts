@@ -1,21 +1,23 @@
 /** A user's credentials for a zone: a locally generated private key, and the certificates signed for it. */
 import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
-import { GetCallerIdentityCommand, type STSClient } from '@aws-sdk/client-sts';
-import type { HttpRequest } from '@smithy/types';
-import { WorkflowFailedError } from '@temporalio/client';
+import type { STSClient } from '@aws-sdk/client-sts';
+import { ActivityFailure, ApplicationFailure, WorkflowFailedError, type Client } from '@temporalio/client';
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { noPollerError } from '../../connections/pollers.ts';
+import { sealHeaders, signStsRequest } from '../../connections/proofs.ts';
 import { withTemporal } from '../../connections/session.ts';
 import {
-  IDENTITY_PROOF_HEADER,
+  describeActorRequest,
+  type ActorDescription,
+  type SignedHeaders,
   accessRequestSignedText,
   type AccessRequest,
   type UserAccessCertificates,
 } from '../../domain/access.ts';
-import { sha256Hex } from '../../domain/hash.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
+import { printable } from '../../domain/text/printable.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
 export interface ZoneCredentials extends UserAccessCertificates {
@@ -35,8 +37,8 @@ export async function requestZoneCredentials(zone: string): Promise<ZoneCredenti
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
   const pass = await withTemporal(async ({ context, client }) => {
-    const proof = await withAws(context, ({ sts }) => signIdentityProof(sts, { zone, publicKey }));
-    const request: AccessRequest = { zone, publicKey, proof };
+    const headers = await withAws(context, ({ sts }) => signIdentityProof(sts, { zone, publicKey }));
+    const request: AccessRequest = { zone, publicKey, proof: await sealIfPossible(client, zone, headers) };
     return runQueryWorkflow<UserAccessCertificates>(client, 'LetIn', request).catch((error: unknown) => {
       throw error instanceof WorkflowFailedError ? accessDeniedError(error) : error;
     });
@@ -51,32 +53,50 @@ function accessDeniedError(error: WorkflowFailedError): ClientError {
   return new ClientError(EXIT.refused, last.message);
 }
 
-/**
- * Signs an STS GetCallerIdentity request without sending it, and returns its headers. The PKI worker sends the request
- * to STS to verify the user's identity.
- */
-export async function signIdentityProof(
+/** Signs an STS request for this zone and key. The pki worker sends it to STS to verify the user's identity. */
+export const signIdentityProof = (
   sts: STSClient,
   request: Omit<AccessRequest, 'proof'>,
+): Promise<SignedHeaders> => signStsRequest(sts, accessRequestSignedText(request));
+
+/**
+ * Asks the pki workers what an ARN may do, and for their public key.
+ *
+ * @returns undefined if the workers run 0.2.0, which cannot tell
+ * @throws {ClientError} if no worker responds
+ */
+export async function describeActor(
+  client: Client,
+  aws: string,
+  zone?: string,
+): Promise<ActorDescription | undefined> {
+  try {
+    const description = await runQueryWorkflow<ActorDescription>(
+      client,
+      'LetIn',
+      describeActorRequest(aws, zone),
+    );
+    if (description === undefined) throw noPollerError(TASK_QUEUES.pki);
+    return description;
+  } catch (error) {
+    if (!(error instanceof WorkflowFailedError)) throw error;
+    const failure = error.cause instanceof ActivityFailure ? error.cause.cause : error.cause;
+    if (failure instanceof ApplicationFailure && failure.type === 'GateFailed') return undefined;
+    throw accessDeniedError(error);
+  }
+}
+
+/** Encrypts the headers for the pki workers. Workers that have no key yet, as during an upgrade, get them as they are. */
+async function sealIfPossible(
+  client: Client,
+  zone: string,
+  headers: SignedHeaders,
 ): Promise<AccessRequest['proof']> {
-  const command = new GetCallerIdentityCommand({});
-  let signed: AccessRequest['proof'] = {};
-  command.middlewareStack.add(
-    (next) => (args) => {
-      (args.request as HttpRequest).headers[IDENTITY_PROOF_HEADER] = sha256Hex(
-        accessRequestSignedText(request),
-      );
-      return next(args);
-    },
-    { name: 'sayWhatFor', step: 'build' },
+  const { publicKey, keyProblem = 'The Temporal workers run an older release' } =
+    (await describeActor(client, '', zone)) ?? {};
+  if (publicKey !== undefined) return sealHeaders(publicKey, headers);
+  process.stderr.write(
+    `warning: your signed AWS request goes to Temporal unencrypted. ${printable(keyProblem)}\n`,
   );
-  command.middlewareStack.add(
-    () => (args) => {
-      signed = (args.request as HttpRequest).headers;
-      return Promise.resolve({ response: undefined, output: { $metadata: {} } });
-    },
-    { name: 'keep', step: 'deserialize', priority: 'high' },
-  );
-  await sts.send(command);
-  return signed;
+  return headers;
 }

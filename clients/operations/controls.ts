@@ -6,8 +6,10 @@ import {
   type Client,
   type WorkflowExecutionDescription,
 } from '@temporalio/client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError, EXIT, type ClientErrorOptions } from '../../connections/errors.ts';
 import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
+import type { Signing } from '../../connections/proofs.ts';
+import { controlSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { firstRunIdOf } from '../../domain/operations/operation-id.ts';
@@ -33,7 +35,8 @@ const REPLAY_TIMEOUT_MS = 12_000;
 const STARTED = 2;
 
 /**
- * Sends a control update and returns the operation's response.
+ * Sends a control update and returns the operation's response. Under an approval policy, the update is signed with
+ * the user's AWS identity.
  *
  * @param updateId idempotency key: a repeated request gets the same response and takes effect once
  * @throws {ClientError} if the operation rejects the update, or if it stays queued because no worker picks it up
@@ -51,7 +54,9 @@ export async function controlOperation(
   // Address the workflow's whole chain of runs, because Continue-As-New can start a new run at any moment.
   const firstExecutionRunId = firstRunIdOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
-  const args: [object] = [{ actor: currentUserIdentity(), ...withRedactedReason(request) }];
+  const unsigned = { actor: currentUserIdentity(), ...withRedactedReason(request) };
+  const { proof, problem } = await signIfWanted(client, operation, control, unsigned);
+  const args: [object] = [proof === undefined ? unsigned : { ...unsigned, proof }];
   const send = (timeoutMs: number): Promise<string> =>
     client.withDeadline(Date.now() + timeoutMs, () =>
       handle.executeUpdate<string, [object]>(control, { args, updateId }),
@@ -66,12 +71,34 @@ export async function controlOperation(
     });
   } catch (error) {
     if (error instanceof WorkflowUpdateFailedError)
-      throw new ClientError(EXIT.refused, error.cause?.message ?? error.message);
+      throw new ClientError(EXIT.refused, error.cause?.message ?? error.message, unsignedAdvice(problem));
     if (error instanceof WorkflowNotFoundError)
       throw new ClientError(EXIT.refused, `Cannot ${control} "${name}": it has ended`);
     throw isUpdateTimeout(error) ? queuedError(control, name, operation) : error;
   }
 }
+
+/** Signs a control only for an operation under an approval policy. Other operations might not know the field. */
+async function signIfWanted(
+  client: Client,
+  operation: WorkflowExecutionDescription,
+  control: OperationControl,
+  request: ControlRequest,
+): Promise<Signing> {
+  if (operation.memo?.[WANTS_PROOFS_MEMO] !== true) return {};
+  // Loaded here, so that a control without a policy does not load the AWS SDK.
+  const { trySign } = await import('../../connections/proofs.ts');
+  const { workflowId, type } = operation;
+  return trySign(
+    client,
+    controlSubject({ workflowId, run: firstRunIdOf(operation), type }, control, request),
+  );
+}
+
+const unsignedAdvice = (problem: string | undefined): ClientErrorOptions =>
+  problem === undefined
+    ? {}
+    : { expectation: `the request was sent unsigned (${problem}); run "zonewright context login"` };
 
 const isUpdateTimeout = (error: unknown): boolean =>
   error instanceof WorkflowUpdateRPCTimeoutOrCancelledError;

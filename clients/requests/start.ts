@@ -1,5 +1,7 @@
 import { WorkflowExecutionAlreadyStartedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { trySign } from '../../connections/proofs.ts';
+import { startSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
@@ -15,7 +17,8 @@ interface Start {
 }
 
 /**
- * Starts an operation's workflow. Starting it approves the plan, unless `--ask` defers the approval.
+ * Starts an operation's workflow. Starting it approves the plan, unless `--ask` defers the approval. Under an
+ * approval policy, the input is signed with the user's AWS identity.
  *
  * @throws {ClientError} if an operation with this id is already running, unless its type reuses the running workflow
  */
@@ -29,6 +32,17 @@ export async function startWorkflow(
   if (!approval && 'approvedPlan' in requester) {
     throw new ClientError(EXIT.usage, `Cannot use --ask with "${id}": ${type} needs no approval`);
   }
+  const unsigned = {
+    ...input,
+    ...(approval ? { approvedPlan: hash } : {}),
+    ...withRedactedReason(requester),
+  };
+  const { proof } = await trySign(client, startSubject({ workflowId: id, type }, unsigned));
+  const memo = {
+    ...(requestId === undefined ? {} : { request: requestId }),
+    // The operation sets this too, but a control can be sent before a worker has run it.
+    ...(proof === undefined ? {} : { [WANTS_PROOFS_MEMO]: true }),
+  };
   try {
     return await client.workflow.start(type, {
       taskQueue: TASK_QUEUES.workflows,
@@ -42,8 +56,8 @@ export async function startWorkflow(
       // Shown in the Temporal UI next to the history.
       staticSummary: summary,
       staticDetails: detailsOf(requester),
-      ...(requestId === undefined ? {} : { memo: { request: requestId } }),
-      args: [{ ...input, ...(approval ? { approvedPlan: hash } : {}), ...withRedactedReason(requester) }],
+      ...(Object.keys(memo).length === 0 ? {} : { memo }),
+      args: [proof === undefined ? unsigned : { ...unsigned, proof }],
     });
   } catch (error) {
     if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;

@@ -101,6 +101,39 @@ const slackUserOf = (actor: unknown): string | undefined =>
 /** The text that the signed STS request is bound to. Its first line cannot be the zone of an access request. */
 export const claimSignedText = (claim: ProofClaim): string => `claim\n${canonicalJson(claim)}`;
 
+/** How far the signer's clock may be ahead. */
+const CLOCK_SKEW_MS = 5 * MINUTE;
+
+/** The fields that a claim must match, with their names in a refusal. The digest is last, as it says the least. */
+const BOUND_FIELDS: Readonly<Record<keyof ProofSubject | 'environment', string>> = {
+  environment: 'environment',
+  workflowId: 'operation',
+  run: 'run of the operation',
+  type: 'type of operation',
+  action: 'action',
+  question: 'question',
+  choice: 'answer',
+  plan: 'plan',
+  slackUser: 'Slack user',
+  digest: 'message',
+};
+
+/** Says why a claim does not apply to this subject at this time. Returns undefined if it does. */
+export function claimProblem(
+  claim: ProofClaim,
+  expected: ProofSubject & Pick<ProofClaim, 'environment'>,
+  now: number,
+): string | undefined {
+  const fields = Object.keys(BOUND_FIELDS) as (keyof typeof BOUND_FIELDS)[];
+  const different = fields.find((field) => claim[field] !== expected[field]);
+  if (different !== undefined) return `the proof was signed for another ${BOUND_FIELDS[different]}`;
+  const remainingMs = Date.parse(claim.expiresAt) - now;
+  if (remainingMs <= 0) return `the proof expired at ${claim.expiresAt}; send the request again`;
+  if (remainingMs > PROOF_LIFETIME_MS + CLOCK_SKEW_MS)
+    return `the proof is valid until ${claim.expiresAt}, which is too long; check the sender's clock`;
+  return undefined;
+}
+
 /** The input of the activity `actor.verify`, which runs on the pki task queue. */
 export interface VerifyActorInput {
   /** The `proof` field as it was received. */

@@ -95,7 +95,7 @@ const tagsAtCreation = (place: PolicyAccountContext): PolicyStatement => ({
 /** The prefixes in the zone store that each worker can read and write. */
 const FOLDERS: Readonly<Record<IamPolicyName, readonly string[]>> = {
   aws: ['*'],
-  pki: ['zones/*', 'machines/*', 'secrets/*'],
+  pki: ['zones/*', 'machines/*', 'secrets/*', 'approvals/*'],
   keeper: ['zones/*/fence.json'],
   'zone-proxy': ['zones/*/pki/kubernetes/certificate.pem'],
   zone: ['*'],
