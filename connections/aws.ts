@@ -114,6 +114,7 @@ const BAD_CREDENTIALS = new Set([
   'ExpiredTokenException',
   'InvalidAccessKeyId',
   'InvalidClientTokenId',
+  'RequestExpired',
   'SignatureDoesNotMatch',
   'UnrecognizedClientException',
 ]);
@@ -137,7 +138,7 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
   if (BAD_CREDENTIALS.has(error.name)) {
     return new ClientError(EXIT.usage, `Cannot use the AWS credentials of context "${context.name}"`, {
       cause: error,
-      expectation: `valid credentials${context.aws.profile === undefined ? '' : ` in profile "${context.aws.profile}"`}`,
+      expectation: `valid credentials${context.aws.profile === undefined ? '' : ` in profile "${context.aws.profile}"`}; if they have expired, run "zonewright context login"`,
     });
   }
   if (NOT_PERMITTED.has(error.name)) {

@@ -3,6 +3,7 @@
  * or changes its meaning; fields may be added at any time. `node schema/generate.ts` generates `docs/json.md` from this file.
  */
 import type { ZonewrightContext } from '../../connections/contexts.ts';
+import type { Login } from '../../domain/access.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import type { UserAccessCertificates } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
@@ -201,6 +202,8 @@ export interface Documents {
   'contexts/1': { readonly contexts: readonly { readonly name: string; readonly current: boolean }[] };
   /** `context use`: the name of the context file that the CLI uses from now on. */
   'used-context/1': { readonly name: string };
+  /** `context login`: the user's AWS identity, name in the environment and permissions. */
+  'login/1': Login;
   /** `context show`: the context, without credentials. */
   'context/1': Omit<ZonewrightContext, 'aws'> & {
     readonly aws: Omit<ZonewrightContext['aws'], 'credentials'>;

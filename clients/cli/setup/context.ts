@@ -38,6 +38,22 @@ export function addContextCommands(program: CliCommand): void {
     );
 
   context
+    .command('login')
+    .argument('[context]', 'context name (default: the current context)')
+    .description('obtain or refresh your AWS credentials, and show who you are and what you may do')
+    .example('context login')
+    .action(
+      commandAction(async (output, name: string | undefined) => {
+        const { loadContext } = await import('../../../connections/contexts.ts');
+        const context = loadContext(name);
+        const { logIn, loginText } = await import('../../access/login.ts');
+        const login = await logIn(context);
+        for (const warning of login.warnings) output.progress(`warning: ${warning}`);
+        output.result({ format: 'login/1', ...login }, loginText(login));
+      }),
+    );
+
+  context
     .command('show')
     .argument('[context]', 'context name (default: the current context)')
     .description("print a context's settings, without credentials")
