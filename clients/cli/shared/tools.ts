@@ -1,34 +1,10 @@
-/** Resolves the tools and machine agents that recipes refer to by name. The toolchain is loaded on first use. */
+/** Obtains the tools that recipes refer to by name. */
 import type { ToolProgress, ToolName } from '../../../toolchain/index.ts';
 import { imagePlatform } from '../../../toolchain/platform.ts';
-import type { ToolResolver } from '../../recipes/sources.ts';
-import type { Output } from '../../terminal/output.ts';
+import { AGENTS, loadToolchain, toolNames } from '../../recipes/tools.ts';
 import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
 
-const AGENTS = 'zonewright-agents';
-
-type Toolchain = typeof import('../../../toolchain/index.ts');
-const loadToolchain = (): Promise<Toolchain> => import('../../../toolchain/index.ts');
-const toolNames = async (): Promise<readonly string[]> => [
-  ...Object.keys((await loadToolchain()).TOOLS),
-  AGENTS,
-];
-
-/** @returns a function that returns a tool's path, downloading or building the tool if necessary */
-export const toolResolver = (output: Output): ToolResolver => {
-  let onProgress: ((progress: ToolProgress) => void) | undefined;
-  const pathOf: ToolResolver = async (name, image) => {
-    if (name === AGENTS) {
-      const { bundleAgents } = await import('../../recipes/bundle-agents.ts');
-      return bundleAgents(image && { architecture: image.architecture });
-    }
-    const { obtainToolByName, createProgressEstimator } = await loadToolchain();
-    onProgress ??= createProgressEstimator((line) => output.progress(`tools: ${line}`));
-    const target = image && { platform: imagePlatform(image.architecture), kubernetes: image.kubernetes };
-    return obtainToolByName(name as ToolName, { onProgress, pinned: true, ...target });
-  };
-  return Object.assign(pathOf, { names: toolNames });
-};
+export { toolResolver } from '../../recipes/tools.ts';
 
 /** Obtains the tools of a zone's image concurrently, so that its bake finds them in the cache. */
 export async function prefetchRecipeTools(
