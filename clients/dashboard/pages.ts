@@ -1,110 +1,121 @@
-/** The pages of the read-only dashboard. Each shows the output of CLI commands. */
-import { formatTime } from '../../domain/text/time.ts';
-import { htmlPage } from '../pictures/page.ts';
+/** The pages of the read-only dashboard. */
+import pMap from 'p-map';
+import { loadContext, temporalUiLink } from '../../connections/contexts.ts';
+import { blockedOperationsLink } from '../../connections/temporal-ui.ts';
 import { escapeXml } from '../pictures/svg.ts';
 import { drawZone } from '../pictures/zone.ts';
-import type { Document, Documents } from '../terminal/documents.ts';
+import { documentOf, type CliCommandRunner } from './commands.ts';
+import { anchor, heading, NONE, page, preformatted, wrapped } from './html.ts';
+import { blockedOperationCard, operationsTable, type ListedOperation } from './operations.ts';
+import { ZoneChecks } from './zone-checks.ts';
+import { zoneCard } from './zones.ts';
 
-/** The output of a CLI command. */
-export interface CommandOutput {
-  readonly document: Document | undefined;
-  readonly text: string;
-  /** The command's progress and error output. */
-  readonly said: string;
-}
-export type CliCommandRunner = (...args: readonly string[]) => Promise<CommandOutput>;
-
-/** Renders the page for a URL path. Returns `undefined` for an unknown path. */
-export async function renderDashboardPage(path: string, run: CliCommandRunner): Promise<string | undefined> {
-  const [, noun = '', name = ''] = /^\/(?:(zones|operations)\/([^/]+))?$/.exec(path) ?? [undefined, 'none'];
-  if (noun === 'none') return undefined;
-  if (noun === '') return home(run);
-  const wanted = decodeURIComponent(name);
-  return noun === 'zones' ? zonePage(wanted, run) : operationPage(wanted, run);
-}
-
-async function home(run: CliCommandRunner): Promise<string> {
-  const [zones, open, past] = await Promise.all([
-    run('zone', 'list'),
-    run('op', 'list'),
-    run('op', 'list', '--since', '24h'),
-  ]);
-  return page('zonewright', [
-    heading('Zones'),
-    renderDocument<'zones/1'>(zones, 'zones/1', (found) =>
-      tableOf(
-        ['zone', 'state', 'domain', 'changed (UTC)'],
-        found.zones.map((one) => [
-          link('zones', one.zone),
-          ...[one.state, one.domain, formatTime(one.updatedAt)].map(escapeXml),
-        ]),
-      ),
-    ),
-    heading('Running operations'),
-    renderDocument<'operations/1'>(open, 'operations/1', operationsTable),
-    heading('Ended in the last 24 hours'),
-    renderDocument<'operations/1'>(past, 'operations/1', ({ operations }) =>
-      operationsTable({ operations: operations.filter(({ endedAt }) => endedAt !== undefined) }),
-    ),
-  ]);
-}
-
-async function zonePage(zone: string, run: CliCommandRunner): Promise<string> {
-  const [shown, backups] = await Promise.all([
-    run('zone', 'show', '--', zone),
-    run('etcd', 'backups', '--', zone),
-  ]);
-  const picture = renderDocument<'zone/1'>(shown, 'zone/1', (found) => drawZone(found, found));
-  return page(
-    zone,
-    [picture, heading('Status'), preformatted(shown), heading('Backups'), preformatted(backups)],
-    ZONE_REFRESH_SECONDS,
-  );
-}
-
-async function operationPage(operation: string, run: CliCommandRunner): Promise<string> {
-  const [picture, text] = await Promise.all([
-    run('op', 'show', '--timeline=svg', '--', operation),
-    run('op', 'explain', '--', operation),
-  ]);
-  return page(operation, [preformatted(text), picture.text]);
-}
-
-const page = (title: string, parts: readonly string[], seconds = REFRESH_SECONDS): string =>
-  htmlPage(title, ['<p><a href="/">zonewright</a></p>', ...parts].join('\n'), seconds);
 const REFRESH_SECONDS = 15;
 /** Zone pages reload less often than other pages, because each reload queries the zone's Temporal worker. */
 const ZONE_REFRESH_SECONDS = 60;
+/** The home page lists at most this many operations in each section. */
+const MOST_OPERATIONS = 50;
 
-const heading = (title: string): string => `<h2>${escapeXml(title)}</h2>`;
-const preformatted = ({ text, said }: CommandOutput): string => `<pre>${escapeXml(text || said)}</pre>`;
-const link = (noun: 'zones' | 'operations', name: string): string =>
-  `<a href="/${noun}/${encodeURIComponent(name)}">${escapeXml(name)}</a>`;
+export class DashboardPages {
+  readonly #run: CliCommandRunner;
+  readonly #checks: ZoneChecks;
 
-/** Renders the command's document with `show` if it has the expected format, and the command's text otherwise. */
-function renderDocument<F extends keyof Documents>(
-  output: CommandOutput,
-  format: F,
-  show: (document: Documents[F]) => string,
-): string {
-  const { document } = output;
-  return document?.format === format ? show(document as unknown as Documents[F]) : preformatted(output);
-}
+  constructor(run: CliCommandRunner) {
+    this.#run = run;
+    this.#checks = new ZoneChecks(run);
+  }
 
-const operationsTable = ({ operations }: Pick<Documents['operations/1'], 'operations'>): string =>
-  tableOf(
-    ['operation', 'type', 'zone', 'state', 'started (UTC)', 'by', 'status'],
-    operations.map((one) => [
-      link('operations', one.operation),
-      ...[one.type, one.zone ?? '', one.state, formatTime(one.startedAt), one.actor ?? ''].map(escapeXml),
-      escapeXml(one.headline ?? ''),
-    ]),
-  );
+  /** Renders the page for a URL path. Returns `undefined` for an unknown path. */
+  async render(path: string): Promise<string | undefined> {
+    if (path === '/') return this.#home();
+    const [, noun, name] = /^\/(zones|operations)\/([^/]+)$/.exec(path) ?? [];
+    if (name === undefined) return undefined;
+    const wanted = decodeURIComponent(name);
+    return noun === 'zones' ? this.#zone(wanted) : this.#operation(wanted);
+  }
 
-/** Renders an HTML table. @param rows the cells, which must already be HTML */
-function tableOf(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  if (rows.length === 0) return '<p>None</p>';
-  const line = (cells: readonly string[], tag: string) =>
-    `<tr>${cells.map((cell) => `<${tag}>${cell}</${tag}>`).join('')}</tr>`;
-  return `<table>\n${[line(head, 'th'), ...rows.map((row) => line(row, 'td'))].join('\n')}\n</table>`;
+  async #home(): Promise<string> {
+    const [blocked, zones, open, ended] = await Promise.all([
+      this.#listed(['--state', 'blocked'], (operations) => this.#blockedCards(operations)),
+      this.#zoneCards(),
+      this.#listed([], (all) => operationsTable(all.filter(({ state }) => state !== 'blocked'))),
+      this.#listed(['--since', '24h'], (all) => operationsTable(all.filter(({ endedAt }) => endedAt))),
+    ]);
+    const context = loadContext();
+    const blockedUrl = blockedOperationsLink(context);
+    const parts = [
+      heading('Blocked operations'),
+      blocked,
+      blockedUrl === undefined ? '' : `<p>${anchor(blockedUrl, 'List them in the Temporal UI')}</p>`,
+      heading('Zones'),
+      zones,
+      heading('Running operations'),
+      open,
+      heading('Ended in the last 24 hours'),
+      ended,
+    ];
+    return page(`zonewright: ${context.environment.name}`, parts, REFRESH_SECONDS);
+  }
+
+  /** Runs `op list` with a filter, and renders its operations or its error. */
+  async #listed(
+    filter: readonly string[],
+    render: (operations: readonly ListedOperation[]) => string | Promise<string>,
+  ): Promise<string> {
+    const output = await this.#run('op', 'list', '--limit', String(MOST_OPERATIONS + 1), ...filter);
+    const operations = documentOf(output, 'operations/1')?.operations;
+    if (operations === undefined) return wrapped(output);
+    const html = await render(operations.slice(0, MOST_OPERATIONS));
+    if (operations.length <= MOST_OPERATIONS) return html;
+    return `${html}<p class="muted">There are more; see "zonewright op list --limit".</p>`;
+  }
+
+  async #blockedCards(operations: readonly ListedOperation[]): Promise<string> {
+    const context = loadContext();
+    const card = async (one: ListedOperation): Promise<string> => {
+      const explained = documentOf(await this.#run('op', 'explain', '--', one.operation), 'explanation/1');
+      return blockedOperationCard(one, explained?.explanation, temporalUiLink(context, one));
+    };
+    return (await pMap(operations, card, { concurrency: 4 })).join('\n') || NONE;
+  }
+
+  async #zoneCards(): Promise<string> {
+    const [output, scheduled] = await Promise.all([this.#run('zone', 'list'), this.#run('schedule', 'list')]);
+    const zones = documentOf(output, 'zones/1')?.zones;
+    if (zones === undefined) return wrapped(output);
+    if (zones.length === 0) return NONE;
+    const schedules = documentOf(scheduled, 'schedules/1')?.schedules;
+    const cards = await pMap(zones, async (one) =>
+      zoneCard(one, one.state === 'active' ? await this.#checks.latest(one.zone) : undefined, schedules),
+    );
+    return `<div class="zones">${cards.join('\n')}</div>`;
+  }
+
+  async #zone(zone: string): Promise<string> {
+    const [shown, backups] = await Promise.all([
+      this.#run('zone', 'show', '--', zone),
+      this.#run('etcd', 'backups', '--', zone),
+    ]);
+    const found = documentOf(shown, 'zone/1');
+    const parts =
+      found === undefined
+        ? [wrapped(shown)]
+        : [
+            drawZone(found, found),
+            heading('Status'),
+            preformatted(shown),
+            heading('Backups'),
+            preformatted(backups),
+          ];
+    return page(zone, [`<h1>${escapeXml(zone)}</h1>`, ...parts], ZONE_REFRESH_SECONDS);
+  }
+
+  async #operation(operation: string): Promise<string> {
+    const [picture, explained] = await Promise.all([
+      this.#run('op', 'show', '--timeline=svg', '--', operation),
+      this.#run('op', 'explain', '--', operation),
+    ]);
+    const parts = [`<h1>${escapeXml(operation)}</h1>`, wrapped(explained), picture.text];
+    return page(operation, parts, REFRESH_SECONDS);
+  }
 }

@@ -5,7 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { escapeXml } from '../pictures/svg.ts';
-import { renderDashboardPage, type CliCommandRunner } from './pages.ts';
+import type { CliCommandRunner } from './commands.ts';
+import { DashboardPages } from './pages.ts';
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
@@ -25,7 +26,8 @@ export async function serveDashboard(
   run: CliCommandRunner,
   port: number,
 ): Promise<{ server: Server; url: string }> {
-  const server = createServer((request, response) => void handleRequest(request, response, run));
+  const pages = new DashboardPages(run);
+  const server = createServer((request, response) => void handleRequest(request, response, pages));
   server.listen(port, '127.0.0.1');
   await once(server, 'listening').catch((cause: unknown) => {
     const expectation = 'a free port; choose one with "--port"';
@@ -37,7 +39,7 @@ export async function serveDashboard(
 async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
-  run: CliCommandRunner,
+  pages: DashboardPages,
 ): Promise<void> {
   const end = (status: number, body: string) => response.writeHead(status, HEADERS).end(body);
   const { method = '', url = '/', headers } = request;
@@ -46,7 +48,7 @@ async function handleRequest(
     return void end(403, 'Forbidden: use 127.0.0.1 or localhost as the host name');
   if (method !== 'GET') return void end(405, 'The dashboard is read-only');
   try {
-    const page = await renderDashboardPage(url, run);
+    const page = await pages.render(url);
     end(page === undefined ? 404 : 200, page ?? 'There is no such page');
   } catch (error) {
     end(error instanceof URIError ? 400 : 500, escapeXml(`Cannot render this page: ${reasonOf(error)}`));

@@ -9,7 +9,7 @@ import type { RetentionCandidate } from '../etcd/retention.ts';
 /** Returns a warning if backups are not scheduled, are paused, or are overdue. @param now milliseconds since the epoch */
 export function backupWarnings(
   { zone, createdAt }: Pick<ZoneManifest, 'zone' | 'createdAt'>,
-  schedule: StoredSchedule | undefined,
+  schedule: (Cadence & Pick<StoredSchedule, 'id' | 'paused'>) | undefined,
   backups: readonly RetentionCandidate[],
   now: number,
 ): string[] {

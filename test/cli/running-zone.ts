@@ -17,7 +17,7 @@ import { startControlPlane, type ControlPlane } from '../activities/control-plan
 import { addPod } from '../activities/drained-node.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf } from '../decisions/running-services.ts';
-import { backup, SHA256 } from '../domain/backup-fixture.ts';
+import { backup, CREATED, SHA256 } from '../domain/backup-fixture.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
@@ -43,7 +43,7 @@ export class RunningZone {
   /** @param temporal address of the Temporal server that the zone's workers poll */
   static async open(temporal: string): Promise<RunningZone> {
     const [cloud, plane] = await Promise.all([startCloud(), startControlPlane()]);
-    const planned = activeZone({ workers: [{ instanceType: 't3.medium', count: 2 }] });
+    const planned = activeZone({ workers: [{ instanceType: 't3.medium', count: 2 }] }, CREATED);
     const instances = await launch(cloud, machineNames(planned));
     const made = planned.made.map((part) => {
       const [, machine = '', what = ''] = part.step.split('/');
@@ -103,26 +103,28 @@ export class RunningZone {
     };
     const common = { format: 1, zone, zoneCreatedAt: createdAt, updatedAt: createdAt };
     await this.put(servicesRecordKey(zone), { ...common, services: { web } });
+    await this.storeBackup('proven', BACKUPS.proven, true);
+    await this.storeBackup('latest', BACKUPS.latest, false);
+  }
+
+  async storeBackup(name: string, startedAt: string, isProven: boolean): Promise<void> {
     const { claim, snapshot } = backup();
-    for (const [name, startedAt] of Object.entries(BACKUPS)) {
-      const keys = backupKeys(backupFolder(zone, name));
-      const key = keys.snapshot('1-1');
-      const [object, etcd] = [{ key, versionId: 'v1', sha256: SHA256, bytes: 4096 }, '3.7.3'];
-      await this.put(keys.claim, { ...claim, backup: name, startedAt });
-      await this.put(keys.record, { ...snapshot, backup: name, key });
-      if (name !== 'proven') continue;
-      const times = { startedAt, endedAt: startedAt };
-      const proof = {
-        format: 1,
-        backup: name,
-        operation: 'prove',
-        verdict: 'proven',
-        checks: [],
-        object,
-        etcd,
-      };
-      await this.put(keys.proof('prove'), { ...proof, ...times });
-    }
+    const keys = backupKeys(backupFolder(this.manifest.zone, name));
+    const key = keys.snapshot('1-1');
+    await this.put(keys.claim, { ...claim, backup: name, startedAt });
+    await this.put(keys.record, { ...snapshot, backup: name, key });
+    if (!isProven) return;
+    await this.put(keys.proof('prove'), {
+      format: 1,
+      backup: name,
+      operation: 'prove',
+      verdict: 'proven',
+      checks: [],
+      object: { key, versionId: 'v1', sha256: SHA256, bytes: 4096 },
+      etcd: '3.7.3',
+      startedAt,
+      endedAt: startedAt,
+    });
   }
 
   /** Returns the Kubernetes node name of a worker machine. */

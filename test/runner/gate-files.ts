@@ -31,7 +31,7 @@ export const GATE_FILES = {
     'test/agents/secrets-encryption.test.ts': 1.8,
     'test/agents/sign-in.test.ts': 0.3,
     'test/cli/cloud.test.ts': 0.8,
-    'test/cli/dashboard.test.ts': 0.8,
+    'test/cli/dashboard.test.ts': 1.2,
     'test/cli/doctor.test.ts': 0.8,
     'test/cli/metrics.test.ts': 0.8,
     'test/cli/notify.test.ts': 0.8,

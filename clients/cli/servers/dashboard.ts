@@ -1,6 +1,6 @@
 /** `zonewright dashboard`: serves the output of read-only commands as local web pages. */
 import type { CliCommand } from '../shared/command.ts';
-import type { CliCommandRunner } from '../../dashboard/pages.ts';
+import type { CliCommandRunner } from '../../dashboard/commands.ts';
 import type { Document } from '../../terminal/documents.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { waitForShutdownSignal } from '../../shutdown-signal.ts';
