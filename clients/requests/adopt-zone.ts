@@ -27,6 +27,7 @@ export async function prepareAdoptZone(
     id: `adopt-${zone}`,
     question: `Adopt ${domain}? Operations that were running on it can no longer change it.`,
     plan: planText(found),
+    destroys: found.removes ? found.strays.map(({ kind, id }) => `${kind} ${id}`) : [],
     document: { ...found },
     hash: found.hash,
     input: { zone, environment, bucket: context.store.bucket, remove },

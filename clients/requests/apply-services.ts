@@ -96,6 +96,7 @@ function requestApply(
     type: 'ApplyServices',
     ...naming,
     plan: formatServicesApplyPlan(plan, zoneState),
+    destroys: prune ? gone.map((service) => `service ${service}`) : [],
     document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
     hash: plan.hash,
     already: hasChangesToApply(plan) ? undefined : noChangeResult,

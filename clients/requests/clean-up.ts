@@ -14,6 +14,7 @@ export function prepareCleanUp(
     id: `clean-up-${environment}`,
     question: remove ? `Remove ${what}?` : `List ${what}?`,
     plan: `write missing operation records, then ${remove ? 'remove' : 'list'} ${what}`,
+    destroys: remove ? [what] : [],
     document: { environment, remove },
     hash: remove ? 'remove' : 'report',
     input: { environment, remove },

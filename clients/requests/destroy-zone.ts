@@ -15,7 +15,11 @@ import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/envi
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { tryListClusterResources, describeZoneDestructionImpact } from './destruction-impact.ts';
+import {
+  tryListClusterResources,
+  describeZoneDestructionImpact,
+  zoneDestructionLines,
+} from './destruction-impact.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
 
 /**
@@ -51,6 +55,7 @@ export async function prepareDestroyZone(
       ...describeZoneDestructionImpact(manifest, services, inCluster),
       ...(uncheckedNote === undefined ? [] : [uncheckedNote]),
     ].join('\n'),
+    destroys: zoneDestructionLines(manifest, services, inCluster),
     document: { zone, hash, layers, services, inCluster: inCluster ?? null, schedules: schedules ?? null },
     hash,
     input: { zone, environment, bucket: context.store.bucket },

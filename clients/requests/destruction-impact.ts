@@ -24,6 +24,13 @@ export const describeZoneDestructionImpact = (
   `cannot be undone: its machines, ${made.filter(({ kind }) => kind === 'data-volume').length} data volumes, certificate authorities and IP addresses are permanently deleted`,
 ];
 
+/** Everything that is lost with a zone, for the `destroys` of a request. */
+export const zoneDestructionLines = (
+  manifest: ZoneManifest,
+  services: readonly string[],
+  inCluster: ClusterResources | undefined,
+): string[] => [`zone ${manifest.domain}`, ...describeZoneDestructionImpact(manifest, services, inCluster)];
+
 function clusterLines(made: ClusterResources | undefined): string[] {
   if (made === undefined)
     return [

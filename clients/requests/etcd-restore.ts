@@ -45,6 +45,11 @@ export async function prepareEtcdRestore(
     id: `restore-${zone}`,
     question: `Restore etcd of ${plan.domain} from ${plan.backup}?`,
     plan: planText(plan, backup, await servicesLines(context, manifest, backup)),
+    destroys: [
+      `everything that was written to etcd after ${backup.startedAt}, and the pods that are not in the backup`,
+      ...(recovery?.directors ?? [plan.old]).map(({ machine }) => `machine ${machine}`),
+      ...(recovery?.borders ?? []).map(({ remove }) => `machine ${remove.machine}`),
+    ],
     document: {
       ...shown,
       ...deprecatedRestoreFields(plan.uses),

@@ -30,6 +30,7 @@ import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { describeImageTags } from '../zones/releases.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertImageAndInstanceTypesAvailable } from './node-join.ts';
+import { machineDestructionLines } from './node-remove.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { sameAddressReplacementText } from './update-plan.ts';
@@ -151,6 +152,7 @@ function requestOf(
     id: `migrate-${zone}`,
     question: `Migrate ${domain}?`,
     plan: [...summary, ...operationLines(findings.oldOperations)].join('\n'),
+    destroys: plan.borders.flatMap(({ remove }) => machineDestructionLines(remove)),
     document: { ...wanted, ...plan, ...findings },
     hash: plan.hash,
     input: { environment, zone, bucket: context.store.bucket, ...wanted, schedules },

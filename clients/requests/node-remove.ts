@@ -43,6 +43,7 @@ export async function prepareNodeRemove(
     id: `remove-${plan.zone}-${machine}`,
     question: `Remove ${machine} from ${domain}?`,
     plan: formatNodeRemovalPlan(plan, state, load),
+    destroys: machineDestructionLines(plan, load),
     document: { ...plan, state: state.state, load: load ? withDisruptionBudgetNames(load) : null },
     hash,
     input: {
@@ -80,6 +81,16 @@ async function planRemoval(
   if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
   return { plan, state };
 }
+
+/** Everything that is lost with a machine, for the `destroys` of a request. */
+export const machineDestructionLines = (
+  { machine, parts }: Pick<RemovePlan, 'machine' | 'parts'>,
+  load?: NodeDrainSummary,
+): string[] => [
+  `machine ${machine}${parts.some(({ step }) => step === dataVolumeStep(machine)) ? ', and everything in its /srv/data' : ''}`,
+  ...(load?.lost ?? []).map((pod) => `pod without a controller: ${pod}`),
+  ...(load?.emptied ?? []).map((data) => `local data (emptyDir): ${data}`),
+];
 
 /** Renders a removal plan. Pods that will block the drain are listed first. */
 export function formatNodeRemovalPlan(

@@ -13,7 +13,12 @@ import {
   assertImageAndInstanceTypesAvailable,
   assertQuotaForJoins,
 } from './node-join.ts';
-import { formatNodeRemovalPlan, formatNodeRemovalResult, type NodeRemoveOptions } from './node-remove.ts';
+import {
+  formatNodeRemovalPlan,
+  machineDestructionLines,
+  formatNodeRemovalResult,
+  type NodeRemoveOptions,
+} from './node-remove.ts';
 import { sameAddressReplacementText } from './update-plan.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -63,6 +68,7 @@ export async function prepareNodeReplace(
       ? [removalSection, `then, ${how}:`, joinSection]
       : [joinSection, 'once the new node is ready:', removalSection]
     ).join('\n\n'),
+    destroys: machineDestructionLines(remove, load),
     document: { ...plan, costs, state, load: load ?? null },
     hash,
     input: {

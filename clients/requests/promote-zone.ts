@@ -44,6 +44,7 @@ export async function preparePromoteZone(
       ? `Delete the DNS records that point ${environment} at a zone?`
       : `Point the DNS records of ${environment} at ${zone}${share === undefined ? '' : ` for ${share} % of traffic`}?`,
     plan: isDone ? `*.${environment} already points at ${to ?? 'no zone'}` : planText(plan),
+    destroys: withdraw ? [...new Set(plan.before.map((one) => `DNS records of ${one.name}`))] : [],
     document: { ...plan },
     hash,
     input: { environment, zone, bucket, names, withdraw, ...(share === undefined ? {} : { share }) },

@@ -23,6 +23,8 @@ export interface StartableRequest {
   readonly plan: string;
   /** Warning about data that the operation deletes. Shown before the start even if no approval is needed. */
   readonly takesAway?: string;
+  /** What the operation deletes, stops or overwrites, one item a line. Slack shows it above the plan. */
+  readonly destroys?: readonly string[];
   /** Hash of the plan. The operation runs only a plan with the same hash. */
   readonly hash: string;
   /** Starts the workflow. @param requestId idempotency key, to recognize a request that is delivered twice */

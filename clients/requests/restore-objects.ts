@@ -61,6 +61,7 @@ export async function prepareRestoreObjects(
     id: `restore-objects-${zone}`,
     question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${manifest.domain}?`,
     plan: planText(manifest, found, request, plan),
+    destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
     document: { ...names, ...shown },
     hash: plan.hash,
     input: { ...request, environment },

@@ -14,6 +14,7 @@ import { prepareZoneSpecForUpdate } from '../credentials-in-files.ts';
 import { documentName, type UserDocument } from '../yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertImageAndInstanceTypesAvailable, assertQuotaForJoins } from './node-join.ts';
+import { machineDestructionLines } from './node-remove.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { drawPlan } from '../pictures/plan.ts';
@@ -139,6 +140,7 @@ function requestOf(
       ...hostVolumesLines(manifest, wanted),
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
     ].join('\n'),
+    destroys: moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),
     picture: () => drawPlan(wanted.spec, machineChangesInUpdate(plan, manifest)),
     document: { ...plan, ...consequences },
     hash,

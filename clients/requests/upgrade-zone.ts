@@ -28,7 +28,11 @@ import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { zoneDeletionBatches, formatDeletionTable } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { tryListClusterResources, describeZoneDestructionImpact } from './destruction-impact.ts';
+import {
+  tryListClusterResources,
+  describeZoneDestructionImpact,
+  zoneDestructionLines,
+} from './destruction-impact.ts';
 import { assertImageRestoresObjects, objectsText } from './upgrade-objects.ts';
 
 export interface UpgradeOptions {
@@ -139,6 +143,13 @@ function requestOf(
       ].join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
+    destroys: [
+      `once ${plan.domain} is serving, and after a separate approval:`,
+      ...zoneDestructionLines(old.manifest, plan.services, old.inCluster),
+      ...abandonedVolumesLines(zone, old.inCluster),
+      ...notMoved(plan, old.led).map((name) => `${name} is not moved: you must point it at the new zone`),
+      objectsText(plan, old.objects),
+    ],
     document: {
       ...plan,
       creation: creation.document,
@@ -229,10 +240,6 @@ function changesText(
 ): string {
   const { zone, domain, services, soakMs } = plan;
   const stay = notMoved(plan, dnsRecords);
-  const lost =
-    inCluster === undefined
-      ? `all volumes of ${zone} (the zone did not respond with a list)`
-      : inCluster.kept;
   return [
     services.length === 0
       ? `Services: ${zone} runs none`
@@ -243,9 +250,17 @@ function changesText(
       : [
           `DNS names that you must move yourself: ${stay.join(', ')}; point them at border.${domain} once it is serving; ${zone} is not destroyed until then`,
         ]),
-    ...(lost === undefined ? [] : [`Volumes: abandoned because of --lose-volumes: ${lost}`]),
+    ...abandonedVolumesLines(zone, inCluster),
     `Soak: ${formatDuration(soakMs)}; an abort rolls back until the destruction of ${zone} starts`,
   ].join('\n');
+}
+
+function abandonedVolumesLines(zone: string, inCluster: ClusterResources | undefined): string[] {
+  const lost =
+    inCluster === undefined
+      ? `all volumes of ${zone} (the zone did not respond with a list)`
+      : inCluster.kept;
+  return lost === undefined ? [] : [`Volumes: abandoned because of --lose-volumes: ${lost}`];
 }
 
 function namesText(

@@ -44,6 +44,7 @@ export async function prepareWipeZone(
       found.count === 0 ? `No resources are tagged with ${zone}` : planText(found),
       ...(isEmpty ? [] : [deletedSchedulesText(schedules)]),
     ].join('\n'),
+    destroys: [`all ${found.count} AWS resources that are tagged with ${zone}, and the zone's schedules`],
     document: { zone, environment, ...found, schedules: schedules ?? null },
     hash: found.hash,
     input: { ...lost, bucket },
