@@ -27,7 +27,8 @@ export async function startRequest<R = unknown>(
   return new OperationHandle<R>(session, request.id);
 }
 
-async function requestIdOf({ client }: TemporalSession, id: string): Promise<unknown> {
+/** The idempotency key with which the latest operation with this workflow id was started, if any. */
+export async function requestIdOf({ client }: TemporalSession, id: string): Promise<unknown> {
   try {
     return (await describeWorkflow(client, id)).memo?.['request'];
   } catch (error) {

@@ -14,10 +14,10 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { tryReadOperationRecord } from '../operations/history.ts';
+import type { OperationCommand } from '../requests/operation-commands.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { OperationBoard, type OperationBoardOptions } from './board.ts';
 import { SlackChannel, slackRetryAfterSeconds } from './channel.ts';
-import { SLACK_COMMANDS, type SlackStartCommand } from './commands.ts';
 import { registerSlackHandlers } from './handlers.ts';
 import { SlackPermissions } from './permissions.ts';
 import type { SlackTransport, SlackSettings } from './settings.ts';
@@ -26,7 +26,8 @@ import { SlackRequestHandler } from './start-requests.ts';
 export interface BotOptions {
   readonly session: TemporalSession;
   readonly settings: SlackSettings;
-  readonly commands?: readonly SlackStartCommand[];
+  /** The CLI's commands that start or plan operations. */
+  readonly commands: readonly OperationCommand[];
   /** Resolves the tools that recipes reference. */
   readonly tool: RequestDependencies['tool'];
   /** Logs a warning or error. Lines never contain secrets. */
@@ -78,13 +79,7 @@ export class SlackBot {
       deferInitialization: true,
     });
     const permissions = new SlackPermissions(policy, this.#app.client);
-    const requests = new SlackRequestHandler(
-      session,
-      permissions,
-      policy,
-      options.commands ?? SLACK_COMMANDS,
-      options.tool,
-    );
+    const requests = new SlackRequestHandler(session, permissions, policy, options.commands, options.tool);
     registerSlackHandlers(this.#app, requests, policy.channel);
     this.#app.error((error) => Promise.resolve(log(`error: ${error.message}`)));
   }

@@ -1,191 +1,168 @@
-/** The slash commands that start operations, and their option parsers. They use the same plans as the CLI. */
-import { join } from 'node:path';
+/** Parses a slash command with the CLI's own definition of that command. This file holds all that differs in Slack. */
+import { Command, CommanderError, type Argument, type Option, type OptionValues } from 'commander';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { parseDurationOrZeroMs } from '../duration.ts';
-import type { StartableRequest } from '../requests/request.ts';
-import type { RequestDependencies } from '../requests/sources.ts';
-import { START_OPTIONS } from '../requests/start-options.ts';
-import type { SlackPolicy } from './policy.ts';
-import type { ParsedCommand } from './parse-command.ts';
+import type { OperationCommand } from '../requests/operation-commands.ts';
+import { resolveFile, resolveRecipe, type BotFolders } from './files.ts';
 
-export interface SlackStartCommand {
-  /** The command's name, which is a noun and a verb, e.g. `node join`. */
-  readonly name: string;
-  /** Argument syntax, e.g. `<zone> <machine>`. Arguments in angle brackets are required. */
-  readonly takes: string;
-  /** Options accepted in addition to the common start options. */
-  readonly options?: readonly string[];
-  /** The operation type that the command starts. The user's permission for it is checked before planning. */
-  readonly type: string;
-  /** Computes the plan without changing anything. */
-  prepare(sources: RequestDependencies, args: CommandArgs): Promise<StartableRequest>;
+export interface ParsedCommand {
+  readonly command: OperationCommand;
+  readonly args: readonly unknown[];
+  /** The option values, under their names in camel case. */
+  readonly options: OptionValues;
 }
 
-export interface CommandArgs {
-  readonly words: readonly string[];
-  readonly options: ParsedCommand['options'];
-  readonly policy: SlackPolicy;
+/** Commands that Slack refuses, with the reason. */
+const CLI_ONLY_COMMANDS: ReadonlyMap<string, string> = new Map([
+  ['node join-script', 'it writes a script with a secret join token to a local folder'],
+]);
+
+/** Options that control the terminal's prompt and output. */
+const CLI_ONLY_OPTIONS: ReadonlySet<string> = new Set(['yes', 'wait', 'detach', 'json', 'svg', 'log']);
+
+/** Options that delete data or replace a schedule. They need a rule with `allowDestructive`. */
+const DESTRUCTIVE_OPTION = /^(withdraw|every|cron|keep-.*)$/;
+
+/** Placeholders of values that are local paths, such as `<zone-file>`. */
+const PATH_PLACEHOLDER = /file|folder|path|dir/;
+
+export const slackCommands = (commands: readonly OperationCommand[]): OperationCommand[] =>
+  commands.filter(({ name }) => !CLI_ONLY_COMMANDS.has(name));
+
+export const slackOptions = ({ options }: OperationCommand): Option[] =>
+  options.filter((option) => !CLI_ONLY_OPTIONS.has(option.name()));
+
+/** Finds the command that the first words name. @throws {ClientError} if Slack has no such command */
+export function findCommand(
+  commands: readonly OperationCommand[],
+  words: readonly string[],
+): OperationCommand {
+  const command = commands.find(({ name }) => name.split(' ').every((word, at) => word === words[at]));
+  if (command === undefined) {
+    throw new ClientError(EXIT.usage, `There is no command "${words.slice(0, 2).join(' ')}" in Slack`, {
+      expectation: [...slackCommands(commands).map(({ name }) => `"${name}"`), 'or "help"'].join(', '),
+    });
+  }
+  const reason = CLI_ONLY_COMMANDS.get(command.name);
+  if (reason === undefined) return command;
+  throw new ClientError(EXIT.refused, `Cannot run "${command.name}" from Slack: ${reason}`, {
+    expectation: `"zonewright ${command.name}" in a terminal`,
+  });
 }
 
-export const SLACK_COMMANDS: readonly SlackStartCommand[] = [
-  {
-    name: 'service roll',
-    takes: '<zone> <service>',
-    options: ['image'],
-    type: 'RollingServiceUpdate',
-    prepare: async (sources, { words: [zone = '', service = ''], options }) => {
-      const { prepareRollingUpdate } = await import('../requests/rolling-service-update.ts');
-      const image = options.get('image');
-      if (image === undefined) {
-        throw new ClientError(EXIT.usage, `Cannot roll "${service}": no image is specified`, {
-          expectation: '--image <image>, or --image <container>=<image>,…',
-        });
-      }
-      return prepareRollingUpdate(sources, zone, service, { image: image.split(',') });
-    },
-  },
-  {
-    name: 'node join',
-    takes: '<zone> [role]',
-    options: ['pool'],
-    type: 'NodeJoin',
-    prepare: async (sources, { words: [zone = '', role = 'worker'], options }) => {
-      const { prepareNodeJoin } = await import('../requests/node-join.ts');
-      const pool = options.get('pool');
-      const which = pool === undefined ? {} : { pool: wholeNumber('pool', pool) };
-      return prepareNodeJoin(sources, zone, { role, ...which });
-    },
-  },
-  {
-    name: 'node remove',
-    takes: '<zone> <machine>',
-    options: ['force', 'last'],
-    type: 'NodeRemove',
-    prepare: async (sources, { words: [zone = '', machine = ''], options }) => {
-      const { prepareNodeRemove } = await import('../requests/node-remove.ts');
-      const given = { force: flag(options, 'force'), last: flag(options, 'last') };
-      return prepareNodeRemove(sources, zone, machine, given);
-    },
-  },
-  {
-    name: 'node replace',
-    takes: '<zone> <machine>',
-    options: ['force'],
-    type: 'NodeReplace',
-    prepare: async (sources, { words: [zone = '', machine = ''], options }) => {
-      const { prepareNodeReplace } = await import('../requests/node-replace.ts');
-      return prepareNodeReplace(sources, zone, machine, { force: flag(options, 'force') });
-    },
-  },
-  {
-    name: 'zone promote',
-    takes: '<zone>',
-    type: 'PromoteZone',
-    prepare: async (sources, { words: [zone = ''] }) =>
-      (await import('../requests/promote-zone.ts')).preparePromoteZone(sources, zone, {}),
-  },
-  {
-    name: 'zone upgrade',
-    takes: '<zone>',
-    options: ['image', 'soak', 'lose-volumes'],
-    type: 'UpgradeZone',
-    prepare: async (sources, { words: [zone = ''], options }) => {
-      const { prepareUpgradeZone } = await import('../requests/upgrade-zone.ts');
-      const [image, soak] = [options.get('image'), options.get('soak')];
-      return prepareUpgradeZone(sources, zone, {
-        loseVolumes: flag(options, 'lose-volumes'),
-        ...(image === undefined ? {} : { image }),
-        ...(soak === undefined ? {} : { soak: parseDurationOption('soak', soak) }),
-      });
-    },
-  },
-  {
-    name: 'etcd backup',
-    takes: '<zone>',
-    type: 'EtcdBackupRestore',
-    prepare: async (sources, { words: [zone = ''] }) =>
-      (await import('../requests/etcd-backup-restore.ts')).prepareEtcdBackup(sources, zone),
-  },
-  {
-    name: 'image bake',
-    takes: '<recipe>',
-    type: 'BakeAmi',
-    prepare: async (sources, { words: [recipe = ''], policy }) =>
-      (await import('../requests/bake-ami.ts')).prepareBakeAmi(sources, recipeFolder(recipe, policy)),
-  },
-];
+/** Parses the words of a command. @throws {ClientError} for an unknown command, or an invalid argument or option */
+export function parseCommand(commands: readonly OperationCommand[], words: readonly string[]): ParsedCommand {
+  const command = findCommand(commands, words);
+  const ignore = (): void => undefined;
+  const parser = new Command(command.name)
+    .helpOption(false)
+    .exitOverride()
+    .configureOutput({ writeOut: ignore, writeErr: ignore });
+  for (const argument of command.arguments) parser.addArgument(argument);
+  for (const option of slackOptions(command)) parser.addOption(option);
+  try {
+    parser.parse(inCliSyntax(command, words.slice(command.name.split(' ').length)), { from: 'user' });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    const problem = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
+    throw new ClientError(EXIT.usage, `Cannot run "${command.name}": ${problem}`, {
+      expectation: commandUsage(command),
+    });
+  }
+  return { command, args: parser.processedArgs, options: parser.opts() };
+}
 
 /**
- * Finds the command that the parsed text names, and returns it with its arguments.
- *
- * @throws {ClientError} for an unknown command or option, or the wrong number of arguments
+ * Rewrites the spellings that only Slack accepts: `node join <zone> <role>`, `--force true`, `--image a=x,b=y`, and
+ * `--image x` before the arguments.
  */
-export function findCommand(
-  commands: readonly SlackStartCommand[],
-  { words, options }: ParsedCommand,
-): { readonly command: SlackStartCommand; readonly args: readonly string[] } {
-  const name = words.slice(0, 2).join(' ');
-  const command = commands.find((one) => one.name === name);
-  if (command === undefined) {
-    throw new ClientError(EXIT.usage, `There is no command "${name}" in Slack`, {
-      expectation: [...commands.map((one) => `"${one.name}"`), 'or "help"'].join(', '),
-    });
+function inCliSyntax(command: OperationCommand, words: readonly string[]): string[] {
+  const rest = [...words];
+  const args: string[] = [];
+  const options: string[] = [];
+  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+    const [, name, attached] = /^--([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+    if (name === undefined) {
+      args.push(word);
+      continue;
+    }
+    const option = findOption(command, name);
+    if (option.isBoolean()) {
+      const value = attached ?? (rest[0] === 'true' ? rest.shift() : 'true');
+      if (value !== 'true') throw new ClientError(EXIT.usage, `"--${name}" takes no value, found "${value}"`);
+      options.push(`--${name}`);
+      continue;
+    }
+    const isValue = (next: string | undefined): boolean => next !== undefined && !/^--[\w-]+(=|$)/.test(next);
+    const values = attached === undefined ? rest.splice(0, isValue(rest[0]) ? 1 : 0) : [attached];
+    if (values.length === 0)
+      throw new ClientError(EXIT.usage, `"--${name}" needs a value`, { expectation: option.flags });
+    const takesMore = option.variadic && attached === undefined && args.length >= command.arguments.length;
+    while (takesMore && isValue(rest[0])) values.push(...rest.splice(0, 1));
+    const items = option.variadic ? values.flatMap((value) => value.split(',')) : values;
+    options.push(...items.map((item) => `--${name}=${item}`));
   }
-  const args = words.slice(2);
-  const known = [...START_OPTIONS.map((one) => one.name), ...(command.options ?? [])];
-  const unknown = [...options.keys()].find((option) => !known.includes(option));
-  const usage = commandUsage(command);
-  if (unknown !== undefined) {
-    throw new ClientError(EXIT.usage, `"${name}" has no option "--${unknown}"`, { expectation: usage });
-  }
-  const needed = command.takes.match(/<[^>]+>/g)?.length ?? 0;
-  const allowed = needed + (command.takes.match(/\[[^\]]+\]/g)?.length ?? 0);
-  if (args.length < needed || args.length > allowed) {
-    const count = args.length === 1 ? '1 argument' : `${args.length} arguments`;
-    throw new ClientError(EXIT.usage, `Cannot run "${name}" with ${count}`, { expectation: usage });
-  }
-  return { command, args };
+  if (command.name === 'node join' && args.length === 2) options.unshift(`--role=${args.pop()}`);
+  return [...options, '--', ...args];
 }
 
-export const commandUsage = ({ name, takes, options = [] }: SlackStartCommand): string =>
-  [
-    `/zonewright ${name} ${takes}`,
-    ...options.map((option) => `[--${option} …]`),
-    ...START_OPTIONS.map((one) => `[--${one.name}${one.value === undefined ? '' : ' …'}]`),
-  ].join(' ');
-
-function wholeNumber(option: string, text: string): number {
-  if (/^\d{1,4}$/.test(text)) return Number(text);
-  throw new ClientError(EXIT.usage, `Cannot use --${option} "${text}"`, { expectation: 'a whole number' });
+function findOption(command: OperationCommand, name: string): Option {
+  const option = slackOptions(command).find((one) => one.name() === name);
+  if (option !== undefined) return option;
+  const isCliOnly = command.options.some((one) => one.name() === name);
+  throw new ClientError(
+    EXIT.usage,
+    `"${command.name}" has no option "--${name}"${isCliOnly ? ' in Slack' : ''}`,
+    {
+      expectation: commandUsage(command),
+    },
+  );
 }
 
-export function parseDurationOption(option: string, text: string): number {
-  const ms = parseDurationOrZeroMs(text);
-  if (ms !== undefined) return ms;
-  throw new ClientError(EXIT.usage, `Cannot use --${option} "${text}"`, {
-    expectation: 'a duration, e.g. 30s, 10m, 2h',
-  });
+/** An option's value as text, by the option's name without `--`. */
+export function optionText({ command, options }: ParsedCommand, name: string): string | undefined {
+  const value: unknown = options[command.options.find((one) => one.name() === name)?.attributeName() ?? ''];
+  return value === undefined ? undefined : String(value);
 }
 
-function flag(options: ParsedCommand['options'], name: string): boolean {
-  const value = options.get(name);
-  if (value === undefined || value === 'true') return value !== undefined;
-  throw new ClientError(EXIT.usage, `"--${name}" takes no value, found "${value}"`, {
-    expectation: 'arguments first, then options',
-  });
-}
+export const hasDestructiveOption = ({ command, options }: ParsedCommand): boolean =>
+  command.options.some(
+    (option) => DESTRUCTIVE_OPTION.test(option.name()) && options[option.attributeName()] !== undefined,
+  );
 
-/** Resolves a recipe name inside the bot's recipes folder. Paths are rejected. */
-function recipeFolder(recipe: string, { recipes }: SlackPolicy): string {
-  if (recipes === undefined) {
-    throw new ClientError(EXIT.refused, 'Cannot bake from Slack: the bot has no recipes folder', {
-      expectation: '"recipes" in its policy file',
-    });
+/** Replaces every path that the user typed by a path in the bot's folders. @throws {ClientError} if there is none */
+export function withResolvedPaths(
+  { command, args, options }: ParsedCommand,
+  folders: BotFolders,
+): ParsedCommand {
+  const resolve = (placeholder: string, value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map((item) => resolve(placeholder, item));
+    if (typeof value !== 'string') return value;
+    // `migrate --image` takes an AMI id or a recipe folder.
+    const isImageRecipe =
+      command.name === 'migrate' && placeholder === 'image' && !/^ami-[0-9a-f]+$/.test(value);
+    if (isImageRecipe || placeholder === 'recipe-folder') return resolveRecipe(value, folders);
+    return PATH_PLACEHOLDER.test(placeholder) ? resolveFile(value, folders) : value;
+  };
+  const resolved = { ...options };
+  for (const option of command.options) {
+    const key = option.attributeName();
+    if (key in options) resolved[key] = resolve(/[<[]([\w-]+)/.exec(option.flags)?.[1] ?? '', options[key]);
   }
-  if (!/^[\w.-]+$/.test(recipe) || recipe.startsWith('.')) {
-    throw new ClientError(EXIT.usage, `Cannot find recipe "${recipe}"`, {
-      expectation: "the name of a subfolder of the bot's recipes folder",
-    });
-  }
-  return join(recipes, recipe);
+  return {
+    command,
+    args: args.map((value, at) => resolve(command.arguments[at]?.name() ?? '', value)),
+    options: resolved,
+  };
 }
+
+export function argumentUsage(argument: Argument): string {
+  const name = `${argument.name()}${argument.variadic ? '...' : ''}`;
+  return argument.required ? `<${name}>` : `[${name}]`;
+}
+
+/** The command with its arguments, e.g. `/zonewright node remove <zone> <node>`. */
+export const commandSynopsis = (command: OperationCommand): string =>
+  ['/zonewright', command.name, ...command.arguments.map(argumentUsage)].join(' ');
+
+const commandUsage = (command: OperationCommand): string =>
+  [commandSynopsis(command), ...slackOptions(command).map(({ flags }) => `[${flags}]`)].join(' ');

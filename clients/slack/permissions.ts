@@ -1,7 +1,7 @@
 /** Checks Slack users against the policy, and looks up the members of the user groups that it names. */
 import type { webApi } from '@slack/bolt';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { isListedInPolicy, hasPermission } from './policy.ts';
+import { isListedInPolicy, hasPermission, permissionRefusal } from './policy.ts';
 import type { Permission, SlackPolicy } from './policy.ts';
 
 const GROUP_CACHE_MS = 60_000;
@@ -20,10 +20,7 @@ export class SlackPermissions {
   async mustBeAllowed(user: string, permission: Permission, type: string): Promise<void> {
     const person = { user, groups: await this.#groupsOf(user) };
     if (hasPermission(this.#policy, person, permission, type)) return;
-    const what = permission === 'start' ? `start ${type}` : `control ${type}`;
-    throw new ClientError(EXIT.refused, `You may not ${what} from Slack`, {
-      expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours with "${permission}: [${type}]"`,
-    });
+    throw permissionRefusal(user, permission, type);
   }
 
   /** @throws {ClientError} if no rule lists the user or one of their groups */

@@ -1,13 +1,45 @@
 /** The Slack bot's authorization policy. Everything that the policy file does not allow is denied. */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { z } from 'zod';
 import { deprecatedPolicyKeys, policyDeprecationNotes } from '../../domain/deprecated-keys.ts';
-import { operations } from '../../domain/operations.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
+
+/**
+ * Whether `start: ['*']` covers a type in a rule without `allowDestructive`. It covers the types that Slack has always
+ * offered, and those that delete and overwrite nothing. A new type must not widen an existing rule unnoticed.
+ */
+const IS_IN_WILDCARD: Readonly<Record<OperationType, boolean>> = {
+  BakeAmi: true,
+  CheckDrift: true,
+  CreateZone: true,
+  EtcdBackupRestore: true,
+  LabelNode: true,
+  NodeJoin: true,
+  NodeRemove: true,
+  NodeReplace: true,
+  PromoteZone: true,
+  ProveBackup: true,
+  RecoverZone: true,
+  RecoveryDrill: true,
+  RollingServiceUpdate: true,
+  UpgradeZone: true,
+  AdoptZone: false,
+  ApplyServices: false,
+  CleanUp: false,
+  DestroyZone: false,
+  EtcdRestore: false,
+  MaintainEtcd: false,
+  MigrateZone: false,
+  RestoreObjects: false,
+  UpdateZone: false,
+  WipeZone: false,
+};
 
 const typeNames = Object.keys(operations);
 const types = z
@@ -24,6 +56,8 @@ const rule = z.strictObject({
   groups: z.array(z.string().regex(/^S[A-Z0-9]+$/, 'id of a Slack user group, e.g. "S012AB3CD"')).default([]),
   /** Operation types that these users may start. */
   start: types,
+  /** Extends `"*"` in `start` to the destructive types, and allows options that delete data or replace a schedule. */
+  allowDestructive: z.boolean().exactOptional(),
   /** Operation types that these users may pause, resume and abort, and whose questions they may answer. */
   decide: types,
 });
@@ -31,13 +65,16 @@ const rule = z.strictObject({
 export const policySchema = z.strictObject({
   /** The channel in which the bot posts one message per operation. */
   channel: z.string().regex(/^[CG][A-Z0-9]+$/, 'id of a Slack channel, e.g. "C012AB3CD"'),
-  /** Folder that contains the recipes available to `image bake`. */
+  /** Folder with the zone files, services files and recipes that commands may name. */
+  files: z.string().min(1).exactOptional(),
+  /** Folder with the recipes that commands may name. Default: `files`. */
   recipes: z.string().min(1).exactOptional(),
   rules: z.array(rule),
   ...deprecatedPolicyKeys,
 });
 export type SlackPolicy = z.output<typeof policySchema>;
-export type Permission = 'start' | 'decide';
+/** `start-destructive` is the permission to start a type with an option that deletes data or replaces a schedule. */
+export type Permission = 'start' | 'start-destructive' | 'decide';
 
 /**
  * @throws {ClientError} if the file does not exist
@@ -49,6 +86,8 @@ export function readSlackPolicy(file: string): SlackPolicy {
   }
   const where = `the Slack policy "${file}"`;
   const policy = parse(policySchema, parseYaml(readFileUpToLimit(file), where, policySchema), where);
+  if (policy.files !== undefined && statSync(policy.files, { throwIfNoEntry: false })?.isDirectory() !== true)
+    throw new InvalidInput(where, [{ path: 'files', value: policy.files, expected: 'a folder that exists' }]);
   for (const note of policyDeprecationNotes(policy)) printDeprecationWarning(note);
   return policy;
 }
@@ -63,8 +102,36 @@ export const hasPermission = (
   rules.some(
     (one) =>
       (one.users.includes(user) || one.groups.some((group) => groups.has(group))) &&
-      (one[permission].includes('*') || one[permission].includes(type)),
+      grants(one, permission, type),
   );
+
+function grants(
+  { start, decide, allowDestructive = false }: z.output<typeof rule>,
+  permission: Permission,
+  type: string,
+): boolean {
+  if (permission === 'decide') return decide.includes('*') || decide.includes(type);
+  if (permission === 'start-destructive' && !allowDestructive) return false;
+  return start.includes(type) || (start.includes('*') && (allowDestructive || !isDestructive(type)));
+}
+
+const isDestructive = (type: string): boolean => IS_IN_WILDCARD[type as OperationType] === false;
+
+/** The error for a user who lacks a permission. It names the rule that would grant it. */
+export function permissionRefusal(user: string, permission: Permission, type: string): ClientError {
+  const wildcardNote = isDestructive(type) ? '; "*" covers it only with "allowDestructive: true"' : '';
+  const [action, keys] = {
+    start: [`start ${type}`, `"start: [${type}]"${wildcardNote}`],
+    'start-destructive': [
+      `start ${type} with an option that deletes data or replaces a schedule`,
+      `"start: [${type}]" and "allowDestructive: true"`,
+    ],
+    decide: [`control ${type}`, `"decide: [${type}]"`],
+  }[permission];
+  return new ClientError(EXIT.refused, `You may not ${action} from Slack`, {
+    expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours with ${keys}`,
+  });
+}
 
 /** True if any rule lists the user or one of their groups, which grants read access. */
 export const isListedInPolicy = (

@@ -1,5 +1,6 @@
 /** Runs the Slack bot until the process is signalled to stop. */
 import { withTemporal } from '../../connections/session.ts';
+import type { OperationCommand } from '../requests/operation-commands.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { SlackBot, SLACK_EVENTS_PATH } from './bot.ts';
@@ -13,10 +14,11 @@ import { slackSettings } from './settings.ts';
 export async function serveSlack(
   log: (line: string) => void,
   tool: RequestDependencies['tool'],
+  commands: readonly OperationCommand[],
 ): Promise<void> {
   const settings = slackSettings();
   await withTemporal(async (session) => {
-    const bot = new SlackBot({ session, settings, log, tool });
+    const bot = new SlackBot({ session, settings, log, tool, commands });
     const port = await bot.start();
     const how =
       settings.delivery.kind === 'socket' ? 'in socket mode' : `on port ${port}, path ${SLACK_EVENTS_PATH}`;

@@ -1,28 +1,47 @@
-/** Executes requests from Slack users (plan, start, list, explain, control), independently of the transport. */
+/**
+ * Plans and starts operations for Slack users, independently of the transport. The bot keeps no state between a plan and
+ * the click on its button: the button carries the command, which is planned again and compared with what the user saw.
+ */
 import { createHash } from 'node:crypto';
-import type { Client } from '@temporalio/client';
 import { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
+import { cadenceText, type Cadence } from '../../domain/schedules.ts';
 import { formatUserIdentity } from '../../domain/text/actors.ts';
 import { ambiguousDurationWarning } from '../duration.ts';
+import { requestIdOf, startRequest } from '../library/start-request.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
 import { controlOperation } from '../operations/controls.ts';
-import { describeWorkflow } from '../operations/describe.ts';
 import { explainOperation } from '../operations/explain.ts';
 import { describeOperation, listOperations } from '../operations/operations.ts';
-import type { StartableRequest } from '../requests/request.ts';
+import type { OperationCommand } from '../requests/operation-commands.ts';
+import type { OperationRequest } from '../requests/request.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { parseStartOptions, type Requester } from '../requests/start-options.ts';
+import { cadenceFromOptions } from '../schedules/cadence-options.ts';
 import { renderOperationMessage } from './blocks.ts';
 import type { SlackMessage } from './channel.ts';
-import { findCommand, commandUsage, type SlackStartCommand } from './commands.ts';
+import {
+  findCommand,
+  hasDestructiveOption,
+  optionText,
+  parseCommand,
+  withResolvedPaths,
+  type ParsedCommand,
+} from './commands.ts';
 import type { ModalMetadata } from './modal.ts';
+import { splitSlashCommand } from './parse-command.ts';
 import type { SlackPermissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
-import { planBlocks } from './replies.ts';
-import { truncateEscaped, encodeSlackPayload, sectionBlock, slackUserIdentity } from './text.ts';
-import { parseSlashCommand } from './parse-command.ts';
+import {
+  commandHelpMessage,
+  helpMessage,
+  plainSlackMessage,
+  planMessage,
+  slackErrorText,
+  startButtons,
+} from './replies.ts';
+import { encodeSlackPayload, sectionBlock, slackUserIdentity } from './text.ts';
 
 export interface SlackSender {
   readonly user: string;
@@ -31,59 +50,90 @@ export interface SlackSender {
   readonly trigger: string;
 }
 
-const approvalSchema = z.strictObject({ text: z.string(), hash: z.string(), request: z.string() });
+/** The value of a button under a plan. */
+const buttonSchema = z.strictObject({
+  /** The command as the user typed it. */
+  text: z.string(),
+  /** Hash of the plan that the user saw. Absent on the button that shows the plan after a bake. */
+  hash: z.string().optional(),
+  /** Workflow ids that the button starts. Absent in the messages of 0.2.0. */
+  ids: z.array(z.string()).optional(),
+  /** Set if the button starts only the bake that the command needs first. */
+  bakes: z.literal(true).optional(),
+  /** Idempotency key. */
+  request: z.string(),
+});
+type ButtonValue = z.output<typeof buttonSchema>;
+
+interface PlannedCommand {
+  readonly text: string;
+  readonly requests: readonly OperationRequest[];
+  /** The bake that must finish before the plan is final. */
+  readonly bake: OperationRequest | undefined;
+  readonly requester: Requester;
+  /** Set if the command creates or updates a schedule. */
+  readonly cadence: Cadence | undefined;
+  readonly isPlanOnly: boolean;
+  /** Warnings that the CLI would print on stderr. Starting a request can add more. */
+  readonly warnings: string[];
+}
 
 /** Derives an idempotency key from the parts that identify a request. */
 export const slackIdempotencyKey = (...parts: readonly string[]): string =>
   `slack-${createHash('sha256').update(parts.join('\n')).digest('hex').slice(0, 32)}`;
 
 const MAX_COMMAND_LENGTH = 1_500;
-const DURATION_OPTIONS = new Set(['soak', 'question-deadline']);
+/** Progress lines that are of no interest once the reply is sent. */
+const ROUTINE_PROGRESS = /^(packing|uploading|comparing) /;
 
 export class SlackRequestHandler {
   readonly #session: TemporalSession;
   readonly #permissions: SlackPermissions;
   readonly #policy: SlackPolicy;
-  readonly #commands: readonly SlackStartCommand[];
-  readonly #sources: RequestDependencies;
+  readonly #commands: readonly OperationCommand[];
+  readonly #tool: RequestDependencies['tool'];
 
   constructor(
     session: TemporalSession,
     permissions: SlackPermissions,
     policy: SlackPolicy,
-    commands: readonly SlackStartCommand[],
+    commands: readonly OperationCommand[],
     tool: RequestDependencies['tool'],
   ) {
     this.#session = session;
-    const { context, client } = session;
-    this.#sources = { context, tool, temporal: () => Promise.resolve(client), progress: () => undefined };
     this.#permissions = permissions;
     this.#policy = policy;
     this.#commands = commands;
+    this.#tool = tool;
   }
 
   /** Handles the text typed after `/zonewright`. */
   async command(text: string, sender: SlackSender): Promise<SlackMessage> {
     if (text.length > MAX_COMMAND_LENGTH)
       throw new ClientError(EXIT.usage, `Cannot read a command longer than ${MAX_COMMAND_LENGTH} characters`);
-    const { words } = parseSlashCommand(text);
-    const [verb = 'help', id = ''] = words;
-    if (verb === 'help') return this.#help();
-    if (verb === 'list' && words.length === 1) return this.#list(sender);
-    if (verb === 'explain' && words.length === 2) return this.#explain(id, sender);
-    return this.#plan(text, sender);
+    const words = splitSlashCommand(text);
+    const [verb = 'help', ...rest] = words;
+    if (verb === 'help' && rest.length === 0) return helpMessage(this.#commands);
+    if (verb === 'list' && rest.length === 0) return this.#list(sender);
+    if (verb === 'explain' && rest.length === 1) return this.#explain(rest[0] ?? '', sender);
+    if (verb === 'help' || words.includes('--help'))
+      return commandHelpMessage(findCommand(this.#commands, verb === 'help' ? rest : words));
+    return showPlan(await this.#plan(text, sender), sender);
   }
 
   /** Starts the plan that the user approved. If the plan has changed since, shows the new plan instead. */
   async approved(value: string, sender: SlackSender): Promise<SlackMessage> {
-    const { text, hash, request: idempotencyKey } = approvalSchema.parse(JSON.parse(value));
-    const { request, asker: requester } = await this.#prepare(text, sender);
-    if (request.hash !== hash) {
-      return this.#planMessage(request, text, sender, ':warning: The plan has changed since you saw it:');
-    }
-    await startOperationOnce(this.#session.client, request, requester, idempotencyKey);
-    const done = `Started ${inlineCode(request.id)}: follow it in <#${this.#policy.channel}>`;
-    return { text: done, blocks: [sectionBlock(done)] };
+    const button = buttonSchema.parse(JSON.parse(value));
+    // Checked before planning, because a started operation changes the plan or makes planning fail.
+    if (await this.#hasStarted(button)) return this.#startedMessage(button, button.ids ?? [], []);
+    const planned = await this.#plan(button.text, sender);
+    if (button.hash === undefined) return showPlan(planned, sender, afterBakeNotes(planned));
+    const { hash, ids } = approvalOf(planned);
+    if (hash !== button.hash || ids.join() !== (button.ids ?? ids).join())
+      return showPlan(planned, sender, [':warning: The plan has changed since you saw it:']);
+    if (!isStartable(planned)) return showPlan(planned, sender);
+    if (planned.cadence !== undefined) return this.#schedule(planned, planned.cadence);
+    return this.#start(planned, button);
   }
 
   /** Throws a `ClientError` unless the user is allowed to pause, resume, abort and answer this type of operation. */
@@ -105,33 +155,106 @@ export class SlackRequestHandler {
     return controlOperation(this.#session.client, operation, control, { ...by, ...what }, request);
   }
 
-  async #plan(text: string, sender: SlackSender): Promise<SlackMessage> {
-    const { request } = await this.#prepare(text, sender);
-    const notes = [...parseSlashCommand(text).options]
-      .filter(([name]) => DURATION_OPTIONS.has(name))
-      .flatMap(([, value]) => ambiguousDurationWarning(value) ?? []);
-    const note = notes.length === 0 ? undefined : `:warning: ${escapeMrkdwn(notes.join('; '))}`;
-    return this.#planMessage(request, text, sender, note);
-  }
-
-  #planMessage(request: StartableRequest, text: string, sender: SlackSender, note?: string): SlackMessage {
-    const idempotencyKey = slackIdempotencyKey(sender.trigger, request.hash);
-    const value = encodeSlackPayload({ text, hash: request.hash, request: idempotencyKey });
-    return { text: request.question, blocks: planBlocks(request, value, note) };
-  }
-
-  async #prepare(
-    text: string,
-    { user, name }: SlackSender,
-  ): Promise<{ readonly request: StartableRequest; readonly asker: Requester }> {
-    const parsed = parseSlashCommand(text);
-    const { command, args } = findCommand(this.#commands, parsed);
-    await this.#permissions.mustBeAllowed(user, 'start', command.type);
-    const { options } = parsed;
-    const fields = parseStartOptions((option) => options.get(option));
+  async #plan(text: string, { user, name }: SlackSender): Promise<PlannedCommand> {
+    const words = splitSlashCommand(text);
+    const parsed = parseCommand(this.#commands, words);
+    await this.#mayPlan(user, parsed);
+    const { command, args, options } = withResolvedPaths(parsed, this.#policy);
+    const fields = parseStartOptions((option) => optionText(parsed, option));
+    const cadence = cadenceFromOptions(options);
+    const warnings = words.flatMap((word) => ambiguousDurationWarning(word.replace(/^--[\w-]+=/, '')) ?? []);
+    const { context, client } = this.#session;
+    const sources: RequestDependencies = {
+      context,
+      tool: this.#tool,
+      temporal: () => Promise.resolve(client),
+      progress: (line) => void (ROUTINE_PROGRESS.test(line) || warnings.push(line)),
+    };
+    const requests = await command.prepare(sources, args, options);
+    const bake = requests.find(({ needs }) => needs !== undefined)?.needs?.bake;
+    const isPlanOnly = command.isPlanOnly || options['plan'] === true;
+    for (const { type } of isPlanOnly ? [] : requests.concat(bake ?? [])) {
+      await this.#permissions.mustBeAllowed(user, 'start', type);
+      if (hasDestructiveOption(parsed))
+        await this.#permissions.mustBeAllowed(user, 'start-destructive', type);
+      // Superseding a roll aborts it.
+      if (options['supersede'] === true) await this.#permissions.mustBeAllowed(user, 'decide', type);
+    }
     const requester = { actor: slackUserIdentity(user), actorName: name, ...fields };
-    const request = await command.prepare(this.#sources, { words: args, options, policy: this.#policy });
-    return { request, asker: requester };
+    return { text, requests, bake, requester, cadence, isPlanOnly, warnings };
+  }
+
+  /** Planning reads files and zones, so the user must be allowed to start at least one of the command's types. */
+  async #mayPlan(user: string, { command }: ParsedCommand): Promise<void> {
+    await Promise.any(
+      command.types.map((type) => this.#permissions.mustBeAllowed(user, 'start', type)),
+    ).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error));
+  }
+
+  async #hasStarted({ ids = [], request }: ButtonValue): Promise<boolean> {
+    const keys = await Promise.all(ids.map((id) => requestIdOf(this.#session, id)));
+    return keys.length > 0 && keys.every((key) => key === request);
+  }
+
+  /** Starts the bake, or else all operations at once, as `--detach` does. They queue for the zone lock. */
+  async #start(
+    { requests, bake, requester, warnings }: PlannedCommand,
+    button: ButtonValue,
+  ): Promise<SlackMessage> {
+    // A bake needs no approval, so `--ask` applies only to the operation that follows it.
+    const { approvedPlan: _ask, ...bakeRequester } = requester;
+    const planWarnings = warnings.length;
+    const started: string[] = [];
+    try {
+      for (const request of bake === undefined ? requests : [bake]) {
+        await startRequest(
+          this.#session,
+          request,
+          bake === undefined ? requester : bakeRequester,
+          button.request,
+        );
+        started.push(request.id);
+      }
+    } catch (error) {
+      if (started.length === 0) throw error;
+      return this.#startedMessage(button, started, [
+        'The other operations were not started.',
+        slackErrorText(error),
+      ]);
+    }
+    return this.#startedMessage(button, started, warnings.slice(planWarnings).map(warningNote));
+  }
+
+  #startedMessage(
+    { text, bakes, request }: ButtonValue,
+    ids: readonly string[],
+    notes: readonly string[],
+  ): SlackMessage {
+    const started = `Started ${ids.map(inlineCode).join(', ')}: follow ${ids.length === 1 ? 'it' : 'them'} in <#${this.#policy.channel}>`;
+    if (bakes !== true) return plainSlackMessage([started, ...notes].join('\n'));
+    const message = plainSlackMessage(
+      `${started}\nWhen the image is baked, click Continue or send the command again to see and start the final plan.`,
+    );
+    const next = startButtons({
+      label: 'Continue',
+      value: encodeSlackPayload({ text, request } satisfies ButtonValue),
+    });
+    return { ...message, blocks: [...message.blocks, next] };
+  }
+
+  async #schedule({ requests, requester }: PlannedCommand, cadence: Cadence): Promise<SlackMessage> {
+    const { putSchedule } = await import('../schedules/put-schedule.ts');
+    const { saveScheduleCopy } = await import('../schedules/stored-schedules.ts');
+    const { actor: _actor, actorName: _name, ...fields } = requester;
+    const lines: string[] = [];
+    for (const request of requests) {
+      const { created, kept } = await putSchedule(this.#session.client, request, cadence, fields);
+      await saveScheduleCopy(this.#session.context, kept);
+      lines.push(
+        `${created ? 'Created' : 'Updated'} schedule ${inlineCode(request.id)}: ${request.type} ${escapeMrkdwn(cadenceText(cadence))}`,
+      );
+    }
+    return plainSlackMessage(lines.join('\n'));
   }
 
   async #explain(id: string, { user }: SlackSender): Promise<SlackMessage> {
@@ -166,39 +289,60 @@ export class SlackRequestHandler {
     );
     return plainSlackMessage(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
   }
-
-  #help(): SlackMessage {
-    const readOnly = ['/zonewright list', '/zonewright explain <operation>'];
-    const usages = [...readOnly, ...this.#commands.map(commandUsage)].map((line) => inlineCode(line));
-    return plainSlackMessage(usages.join('\n'));
-  }
 }
 
-export const plainSlackMessage = (text: string): SlackMessage => ({
-  text: truncateEscaped(text, 1_000),
-  blocks: [sectionBlock(text)],
-});
-
-/** Starts the operation, unless a request with the same idempotency key has already started it. */
-export async function startOperationOnce(
-  client: Client,
-  request: StartableRequest,
-  requester: Requester,
-  idempotencyKey: string,
-): Promise<void> {
-  if (await startedBy(client, request.id, idempotencyKey)) return;
-  try {
-    await request.start(client, requester, idempotencyKey);
-  } catch (error) {
-    if (!(error instanceof ClientError) || error.exitCode !== EXIT.refused) throw error;
-    if (!(await startedBy(client, request.id, idempotencyKey))) throw error;
-  }
+/** What a click on the button under a plan approves. */
+function approvalOf({ requests, bake }: PlannedCommand): { readonly hash: string; readonly ids: string[] } {
+  const next = bake === undefined ? requests : [bake];
+  const hashes = next.map(({ hash }) => hash);
+  return {
+    hash: hashes.length > 1 ? slackIdempotencyKey(...hashes) : hashes.join(),
+    ids: next.map(({ id }) => id),
+  };
 }
 
-async function startedBy(client: Client, id: string, idempotencyKey: string): Promise<boolean> {
-  const known = await describeWorkflow(client, id).catch((error: unknown) => {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  });
-  return known?.memo?.['request'] === idempotencyKey;
+const isStartable = ({ requests, isPlanOnly }: PlannedCommand): boolean =>
+  !isPlanOnly && requests.some(({ already }) => already === undefined);
+
+const warningNote = (warning: string): string => `:warning: ${escapeMrkdwn(warning)}`;
+
+const afterBakeNotes = ({ bake }: PlannedCommand): string[] =>
+  bake === undefined
+    ? []
+    : [`:hourglass: The image is not baked yet: ${inlineCode(bake.id)} is still running or has failed.`];
+
+function showPlan(
+  planned: PlannedCommand,
+  { trigger }: SlackSender,
+  firstNotes: readonly string[] = [],
+): SlackMessage {
+  const { text, requests, bake, cadence, isPlanOnly, warnings } = planned;
+  const notes = [...firstNotes, ...warnings.map(warningNote)];
+  if (!isStartable(planned))
+    return planMessage({ requests, notes: isPlanOnly ? notes : [...notes, 'There is nothing to do.'] });
+  const { hash, ids } = approvalOf(planned);
+  const value: ButtonValue = {
+    text,
+    hash,
+    ids,
+    request: slackIdempotencyKey(trigger, hash),
+    ...(bake && { bakes: true }),
+  };
+  const withButton = (label: string, ...more: string[]): SlackMessage =>
+    planMessage({
+      requests,
+      notes: [...notes, ...more],
+      button: { label, value: encodeSlackPayload(value) },
+    });
+  if (bake !== undefined)
+    return withButton(
+      'Bake the image',
+      'The image must be baked first. You approve the final plan after the bake.',
+    );
+  if (cadence !== undefined)
+    return withButton(
+      'Schedule',
+      `This creates or replaces a schedule that runs ${escapeMrkdwn(cadenceText(cadence))}.`,
+    );
+  return withButton('Start');
 }

@@ -3,10 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parsePercent } from '../../clients/cli/shared/numbers.ts';
-import { parseDuration } from '../../clients/cli/shared/operation-options.ts';
+import { parseDuration, parseDurationOrZero } from '../../clients/cli/shared/operation-options.ts';
 import { setLongTimeout } from '../../clients/long-timeout.ts';
 import { parseStartOptions } from '../../clients/requests/start-options.ts';
-import { parseDurationOption } from '../../clients/slack/commands.ts';
 import { followOperation } from '../../clients/cli/shared/follow.ts';
 import { OperationHandle } from '../../clients/library/operation-handle.ts';
 import type { TemporalSession } from '../../connections/session.ts';
@@ -28,7 +27,7 @@ for (const [text, expected] of [
   test(`every parser reads ${text} as ${expected} ms`, () => {
     const fields = parseStartOptions((name) => (name === 'question-deadline' ? text : undefined));
     assert.deepEqual(
-      [parseDuration(text), parseDurationOption('soak', text), fields.questionDeadlineMs],
+      [parseDuration(text), parseDurationOrZero(text), fields.questionDeadlineMs],
       [expected, expected, expected],
     );
   });
@@ -39,7 +38,7 @@ test('invalid durations are refused', () => {
 });
 
 test('a soak may be zero', () => {
-  assert.deepEqual([parseDurationOption('soak', '0'), parseDurationOption('soak', '0s')], [0, 0]);
+  assert.deepEqual([parseDurationOrZero('0'), parseDurationOrZero('0s')], [0, 0]);
 });
 
 test('1M still means one minute, and prints a deprecation notice', (t) => {

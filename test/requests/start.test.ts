@@ -6,7 +6,8 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { operationRequest } from '../../clients/requests/request.ts';
-import { startOperationOnce } from '../../clients/slack/start-requests.ts';
+import { startRequest } from '../../clients/library/start-request.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { putSchedule } from '../../clients/schedules/put-schedule.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
@@ -81,10 +82,16 @@ test("a second start with the same id is refused or joins the run, depending on 
 });
 
 test('a request that is delivered twice starts one operation', async () => {
-  const once = () => startOperationOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-1');
+  const once = () =>
+    startRequest({ client } as TemporalSession, remove('remove-4'), { actor: 'alice' }, 'request-1');
   await once();
   await once();
-  const other = startOperationOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-2');
+  const other = startRequest(
+    { client } as TemporalSession,
+    remove('remove-4'),
+    { actor: 'alice' },
+    'request-2',
+  );
   await assert.rejects(other, refused(/an operation with this id is already running/));
 });
 

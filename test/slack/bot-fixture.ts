@@ -1,9 +1,13 @@
 /** Runs the bot between a Slack stand-in and a real Temporal server with toy operations. */
-import type { StartableRequest } from '../../clients/requests/request.ts';
+import { Argument } from 'commander';
+import { CliCommand } from '../../clients/cli/shared/command.ts';
+import { withStartOptions } from '../../clients/cli/shared/operation-options.ts';
+import type { OperationCommand } from '../../clients/requests/operation-commands.ts';
+import type { OperationRequest, StartableRequest } from '../../clients/requests/request.ts';
 import { SlackBot } from '../../clients/slack/bot.ts';
-import type { SlackStartCommand } from '../../clients/slack/commands.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import type { StepView } from '../../domain/explain.ts';
+import type { OperationType } from '../../domain/operations.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import { eventually, ToyRuntime, type Run } from '../workflows/toy-runtime.ts';
@@ -92,12 +96,16 @@ export class SlackBotFixture {
   }
 
   /** `/zonewright toy make <zone>` */
-  get #command(): SlackStartCommand {
+  get #command(): OperationCommand {
+    const type = 'ToyZone' as OperationType;
     return {
       name: 'toy make',
-      takes: '<zone>',
-      type: 'ToyZone',
-      prepare: (_, { words: [zone = ''] }) => Promise.resolve(this.#request(zone)),
+      description: 'make a toy zone',
+      types: [type],
+      arguments: [new Argument('<zone>')],
+      options: withStartOptions(new CliCommand()).options,
+      isPlanOnly: false,
+      prepare: (_, [zone]) => Promise.resolve([{ ...this.#request(String(zone)), type } as OperationRequest]),
     };
   }
 

@@ -210,7 +210,7 @@ test('explain and list show the same status as the CLI', async () => {
     /There is no command "toy break" in Slack\nexpected: "toy make", or "help"/,
   );
   const few = await lab.answerTo(() => lab.slack.command('toy make'));
-  assert.match(String(few['text']), /expected: \/zonewright toy make &lt;zone&gt; \[--reason/);
+  assert.match(String(few['text']), /expected: \/zonewright toy make &lt;zone&gt; \[--plan\] \[--reason/);
   await run.handle.terminate();
 });
 

@@ -4,15 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse } from 'yaml';
-import { SLACK_COMMANDS, findCommand } from '../../clients/slack/commands.ts';
 import { SLACK_EVENTS_PATH } from '../../clients/slack/bot.ts';
 import { SLASH_COMMAND } from '../../clients/slack/handlers.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
 import { escapeMrkdwn } from '../../clients/mrkdwn.ts';
 import { truncateEscaped, encodeSlackPayload } from '../../clients/slack/text.ts';
-import { parseSlashCommand } from '../../clients/slack/parse-command.ts';
-import { operations } from '../../domain/operations.ts';
+import { splitSlashCommand } from '../../clients/slack/parse-command.ts';
 import { zonewright } from '../cli/cli.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-slack-'));
@@ -89,31 +87,8 @@ test('"slack serve" names a missing setting and exits with 2', async () => {
   );
 });
 
-test("commands are parsed correctly despite Slack's smart quotes and dashes", () => {
-  const { words, options } = parseSlashCommand('node remove zone03 worker-2 —reason “it’s old” --force');
-  assert.deepEqual(words, ['node', 'remove', 'zone03', 'worker-2']);
-  assert.deepEqual(
-    [...options],
-    [
-      ['reason', "it's old"],
-      ['force', 'true'],
-    ],
-  );
-  assert.deepEqual([...parseSlashCommand(`a "b \\"c\\"" 'd e' --n=1`).words], ['a', 'b "c"', 'd e']);
-  assert.deepEqual(parseSlashCommand('"C:\\new ^\\d \\\\"').words, ['C:\\new ^\\d \\']);
-  assert.deepEqual(parseSlashCommand(`--reason="disk a=b full" --by='a b'`), {
-    words: [],
-    options: new Map([
-      ['reason', 'disk a=b full'],
-      ['by', 'a b'],
-    ]),
-  });
-  assert.throws(() => parseSlashCommand('--reason="never closed'), /its quote is never closed/);
-  assert.throws(() => parseSlashCommand('list "never closed'), /its quote is never closed/);
-});
-
 test("Slack's formatting of entities, links, users and channels is decoded", () => {
-  const reason = (text: string) => parseSlashCommand(`op abort x --reason ${text}`).options.get('reason');
+  const reason = (text: string) => splitSlashCommand(`--reason ${text}`)[1];
   for (const [delivered, decoded] of [
     ['"R&amp;D needs &lt;5 min"', 'R&D needs <5 min'],
     ['<http://debian-12.example|debian-12.example>', 'debian-12.example'],
@@ -127,21 +102,6 @@ test("Slack's formatting of entities, links, users and channels is decoded", () 
   assert.doesNotMatch(encodeSlackPayload(value), /[&<>]/);
   assert.deepEqual(JSON.parse(encodeSlackPayload(value)), value);
   assert.equal(truncateEscaped(escapeMrkdwn('abc&'), 6), 'abc…');
-});
-
-test('every command starts an operation type that users may start, and accepts only its own options', () => {
-  for (const { name, type } of SLACK_COMMANDS) {
-    assert.ok(type in operations, name);
-    assert.ok(
-      (operations[type as keyof typeof operations].startedBy as readonly string[]).includes('person'),
-      name,
-    );
-  }
-  const find = (text: string) => findCommand(SLACK_COMMANDS, parseSlashCommand(text));
-  assert.deepEqual(find('image bake zone --reason x').args, ['zone']);
-  assert.throws(() => find('image bake'), /Cannot run "image bake" with 0 arguments/);
-  assert.throws(() => find('image bake a b'), /Cannot run "image bake" with 2 arguments/);
-  assert.throws(() => find('image bake a --source x'), /has no option "--source"/);
 });
 
 const root = join(import.meta.dirname, '../..');

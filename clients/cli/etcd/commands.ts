@@ -32,6 +32,7 @@ const BACKUP = 'backup name, a unique part of it, or "latest"';
 export function addEtcdCommands(program: CliCommand): void {
   const etcd = program.command('etcd').description("back up, restore and maintain a zone's etcd");
   setStartOperationAction(
+    'EtcdBackupRestore',
     etcd
       .command('backup')
       .argument('<zone>', ZONE)
@@ -78,6 +79,7 @@ export function addEtcdCommands(program: CliCommand): void {
   addEtcdUpkeepCommands(etcd);
   addImportCommand(etcd);
   setStartOperationAction(
+    'ProveBackup',
     etcd
       .command('prove')
       .argument('<zone>', ZONE)
@@ -88,6 +90,7 @@ export function addEtcdCommands(program: CliCommand): void {
       (await import('../../requests/prove-backup.ts')).prepareProveBackup(sources, zone, selector),
   );
   setStartOperationAction(
+    ['EtcdRestore', 'RestoreObjects'],
     etcd
       .command('restore')
       .argument('<zone>', ZONE)

@@ -11,6 +11,7 @@ interface DrillCommandOptions extends CadenceOptions {
 
 export function addDrillCommand(etcd: CliCommand): void {
   setStartOperationAction(
+    'RecoveryDrill',
     etcd
       .command('drill')
       .argument('<zone>', 'zone name')

@@ -19,6 +19,7 @@ const requestBuilder =
 
 export function addEtcdUpkeepCommands(etcd: CliCommand): void {
   setStartOperationAction(
+    'MaintainEtcd',
     etcd
       .command('defrag')
       .argument('<zone>', 'zone name')
@@ -29,6 +30,7 @@ export function addEtcdUpkeepCommands(etcd: CliCommand): void {
     requestBuilder('defrag'),
   );
   setStartOperationAction(
+    'MaintainEtcd',
     etcd
       .command('disarm')
       .argument('<zone>', 'zone name')

@@ -20,6 +20,7 @@ export function addImageCommands(program: CliCommand): void {
 
 const addBakeCommand = (image: CliCommand): CliCommand =>
   setStartOperationAction(
+    'BakeAmi',
     image
       .command('bake')
       .argument('<recipe-folder>', 'a folder with a recipe.yaml, or builtin:zone')

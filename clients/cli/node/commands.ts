@@ -19,6 +19,7 @@ export function addNodeCommands(program: CliCommand): void {
   const node = program.command('node').description("add, list, label, replace and remove a zone's nodes");
 
   setStartOperationAction(
+    'NodeJoin',
     node
       .command('join')
       .argument('<zone>', 'zone name')
@@ -38,6 +39,7 @@ export function addNodeCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'NodeJoin',
     node
       .command('join-script')
       .argument('<zone>', 'name of a zone whose zone file has a "hosts" section (for machines outside EC2)')
@@ -65,6 +67,7 @@ export function addNodeCommands(program: CliCommand): void {
   addNodeLogsCommand(node);
 
   setStartOperationAction(
+    'LabelNode',
     node
       .command('label')
       .argument('<zone>', 'zone name')
@@ -77,6 +80,7 @@ export function addNodeCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'NodeRemove',
     node
       .command('remove')
       .argument('<zone>', 'zone name')
@@ -91,6 +95,7 @@ export function addNodeCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'NodeReplace',
     node
       .command('replace')
       .argument('<zone>', 'zone name')

@@ -21,6 +21,7 @@ export function addOpCommands(program: CliCommand): void {
 
 const addCleanUpCommand = (op: CliCommand): CliCommand =>
   setStartOperationAction(
+    'CleanUp',
     op
       .command('clean-up')
       .option('--remove', 'delete the leftover resources (default: only list them)')

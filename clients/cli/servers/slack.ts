@@ -1,5 +1,6 @@
 /** `zonewright slack`: runs the bot that shows operations in Slack and accepts decisions there. */
 import type { CliCommand } from '../shared/command.ts';
+import { operationCommands } from '../shared/operation-command.ts';
 import { commandAction } from '../../terminal/output.ts';
 
 export function addSlackCommands(program: CliCommand): void {
@@ -14,7 +15,7 @@ export function addSlackCommands(program: CliCommand): void {
         // oxlint-disable-next-line no-restricted-imports -- this is the bot's entry point
         const { serveSlack } = await import('../../slack/serve.ts');
         const { toolResolver } = await import('../shared/tools.ts');
-        await serveSlack((line) => output.progress(line), toolResolver(output));
+        await serveSlack((line) => output.progress(line), toolResolver(output), operationCommands(program));
       }),
     );
 }

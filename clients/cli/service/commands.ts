@@ -48,6 +48,7 @@ export function addServiceCommands(program: CliCommand): void {
       .option('--supersede', 'if the service is already rolling, undo that roll and then start');
 
   setPrintPlanAction(
+    'ApplyServices',
     withApplyOptions(service.command('plan'))
       .description('preview what "service apply" would change')
       .example('service plan services.yml --zone zone03'),
@@ -55,6 +56,7 @@ export function addServiceCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'ApplyServices',
     withApplyOptions(service.command('apply'))
       .description("create or update a zone's services from a file, one service at a time")
       .example('service apply services.yml --zone zone03')
@@ -67,6 +69,7 @@ export function addServiceCommands(program: CliCommand): void {
 
   const changes = () => import('../../requests/rolling-service-update.ts');
   setStartOperationAction(
+    'RollingServiceUpdate',
     rollCommand('roll')
       .option(
         '--image <image...>',
@@ -81,6 +84,7 @@ export function addServiceCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'RollingServiceUpdate',
     rollCommand('restart')
       .description("replace a service's instances with new ones of the same version")
       .example('service restart zone03 web'),
@@ -89,6 +93,7 @@ export function addServiceCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'RollingServiceUpdate',
     rollCommand('scale')
       .argument('<instances>', 'number of service instances, or "all" for one on each eligible worker node')
       .description("change a service's number of instances without restarting those that remain")
@@ -98,6 +103,7 @@ export function addServiceCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'RollingServiceUpdate',
     rollCommand('rollback')
       .option(
         '--to <revision>',
@@ -112,6 +118,7 @@ export function addServiceCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'ApplyServices',
     serviceCommand('rm')
       .description('stop and remove a service; "service rollback" restores it')
       .example('service rm zone03 web'),

@@ -13,6 +13,7 @@ import type { ZoneShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
 
 const FILE = 'zone file';
+const CREATE_TYPES = ['CreateZone', 'RecoverZone'] as const;
 const FROM_BACKUP = [
   '--from-backup <source>',
   "fill the zone with the objects and services of a backup: ZONE for that zone's newest proven one, or ZONE/BACKUP",
@@ -31,6 +32,7 @@ export function addZoneCommands(program: CliCommand): void {
       : (await import('../../requests/recover-zone.ts')).prepareRecoverZone(sources, file, fromBackup);
 
   setPrintPlanAction(
+    CREATE_TYPES,
     zone
       .command('plan')
       .argument('<file>', FILE)
@@ -42,6 +44,7 @@ export function addZoneCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    CREATE_TYPES,
     zone
       .command('create')
       .argument('<file>', FILE)
@@ -81,6 +84,7 @@ export function addZoneCommands(program: CliCommand): void {
     );
 
   setStartOperationAction(
+    'UpdateZone',
     zone
       .command('update')
       .argument('<file>', FILE)
@@ -97,6 +101,7 @@ export function addZoneCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'DestroyZone',
     zone
       .command('destroy')
       .argument('<zone>', 'zone name')
@@ -107,6 +112,7 @@ export function addZoneCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'PromoteZone',
     zone
       .command('promote')
       .argument('<zone>', 'zone name')
@@ -127,6 +133,7 @@ export function addZoneCommands(program: CliCommand): void {
   );
 
   setStartOperationAction(
+    'WipeZone',
     zone
       .command('wipe')
       .argument('<zone>', 'zone name')
@@ -146,6 +153,7 @@ export function addZoneCommands(program: CliCommand): void {
 
 const addAdoptCommand = (zone: CliCommand): CliCommand =>
   setStartOperationAction(
+    'AdoptZone',
     zone
       .command('adopt')
       .argument('<zone>', 'zone name')
@@ -158,6 +166,7 @@ const addAdoptCommand = (zone: CliCommand): CliCommand =>
 
 function addUpgradeCommand(zone: CliCommand): void {
   setStartOperationAction(
+    'UpgradeZone',
     zone
       .command('upgrade')
       .argument('<zone>', 'name of the zone to replace')

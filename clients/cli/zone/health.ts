@@ -19,6 +19,7 @@ export function addHealthCommands(zone: CliCommand): void {
     .action(commandAction(health));
 
   setStartOperationAction(
+    'CheckDrift',
     zone
       .command('drift')
       .argument('<zone>', 'zone name')

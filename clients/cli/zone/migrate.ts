@@ -5,6 +5,7 @@ import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addMigrateCommand(program: CliCommand): void {
   setStartOperationAction(
+    'MigrateZone',
     program
       .command('migrate')
       .argument('<zone>', 'zone name')
