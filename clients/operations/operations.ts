@@ -1,5 +1,6 @@
 /** Lists and describes operations through Temporal's visibility API. */
 import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
+import type { RecordedActor } from '../../domain/approvals/actors.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { operationIdOfRun, type WorkflowRunInfo } from '../../domain/operations/operation-id.ts';
 import { operations } from '../../domain/operations.ts';
@@ -16,6 +17,10 @@ export interface OperationSummary {
   readonly type: string;
   readonly zone?: string;
   readonly actor?: string;
+  /** Whether the operation verified the identity of `actor`, who started it. */
+  readonly verified?: boolean;
+  /** Who approved the plan. Absent until then, and if the operation needs no approval. */
+  readonly approvedBy?: RecordedActor;
   /** `running`, `waiting`, `blocked` or `undoing` while the operation is open; afterwards its outcome. */
   readonly state: string;
   readonly startedAt: string;
@@ -97,7 +102,9 @@ function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
   const reported = info.memo?.['explain'] as Explanation | undefined;
   const state = attribute(SEARCH_ATTRIBUTES.state);
   const zone = attribute(SEARCH_ATTRIBUTES.zone);
-  const by = attribute(SEARCH_ATTRIBUTES.actor);
+  const verified = reported?.verified === true;
+  // The client that starts an operation sets the search attribute, so it can differ from the verified name.
+  const by = verified ? reported.actor : attribute(SEARCH_ATTRIBUTES.actor);
   return {
     id: info.workflowId,
     runId: info.runId,
@@ -105,6 +112,8 @@ function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
     type: info.type,
     ...(zone === undefined ? {} : { zone }),
     ...(by === undefined ? {} : { actor: by }),
+    verified,
+    ...(reported?.approvedBy === undefined ? {} : { approvedBy: reported.approvedBy }),
     state: open ? (state ?? 'running') : closedState(info.status.name, state),
     startedAt: reported?.startedAt ?? info.startTime.toISOString(),
     ...(open && reported !== undefined ? { headline: reported.headline, said: reported } : {}),

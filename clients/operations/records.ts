@@ -1,5 +1,6 @@
 /** Reads operation records from the zone store. Records outlive Temporal's retention period. */
 import { z } from 'zod';
+import type { OperationActors, RecordedActor } from '../../domain/approvals/actors.ts';
 import type { AnsweredQuestion, Explanation, StepView } from '../../domain/explain.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
@@ -18,6 +19,11 @@ export const operationRecordSchema = z.looseObject({
     reason: z.string().default(''),
     zone: z.string().optional(),
   }),
+  /** Whether the identity of `input.actor` was verified. Absent in records of 0.2.0 and earlier, as is `approvedBy`. */
+  verified: z.boolean().optional(),
+  approvedBy: z
+    .looseObject({ actor: z.string(), actorName: z.string().exactOptional(), verified: z.boolean() })
+    .optional(),
   startedAt: z.string(),
   endedAt: z.string().optional(),
   outcome: z.string().optional(),
@@ -96,6 +102,21 @@ export async function findOperationRecord(
 const stateOf = ({ outcome }: OperationRecord): string =>
   outcome === 'rolled back' || outcome === 'kept' ? 'failed' : (outcome ?? 'unknown');
 
+/** Finds the approver in a record of an older release: who answered the question, or else who started with a plan's hash. */
+function approverOfOldRecord({ input, decisions }: OperationRecord): RecordedActor | undefined {
+  const answer = decisions.find(
+    ({ question, choice }) => question.startsWith('approve-') && choice === 'approve',
+  );
+  if (answer !== undefined) return { actor: answer.actor, verified: false };
+  return input['approvedPlan'] === undefined ? undefined : { actor: input.actor, verified: false };
+}
+
+function actorsOf(record: OperationRecord): OperationActors {
+  const { verified = false } = record;
+  const approvedBy = record.verified === undefined ? approverOfOldRecord(record) : record.approvedBy;
+  return { verified, ...(approvedBy === undefined ? {} : { approvedBy }) };
+}
+
 /** Converts a record to a row of `op list`. */
 export function operationSummaryFromRecord(record: OperationRecord): OperationSummary {
   const { workflowId: id, operation, type, input, startedAt, endedAt } = record;
@@ -106,6 +127,7 @@ export function operationSummaryFromRecord(record: OperationRecord): OperationSu
     type,
     ...(input.zone === undefined ? {} : { zone: input.zone }),
     actor: input.actor,
+    ...actorsOf(record),
     state: stateOf(record),
     startedAt,
     ...(endedAt === undefined ? {} : { endedAt }),
@@ -120,6 +142,7 @@ export function operationStatusFromRecord(record: OperationRecord): Explanation 
     operation,
     type,
     actor: input.actor,
+    ...actorsOf(record),
     reason: input.reason,
     startedAt: record.startedAt,
     waits: [],

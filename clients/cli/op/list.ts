@@ -77,7 +77,18 @@ const emptyListText = ({ all, outcome, since, until }: OperationFilter): string 
     ? 'No operations'
     : 'No open operations; use --all to include finished ones';
 
-const HEAD = ['id', 'type', 'zone', 'state', 'actor', 'started (UTC)', 'took', 'status'];
+const HEAD = [
+  'id',
+  'type',
+  'zone',
+  'state',
+  'actor',
+  'approver',
+  'verified',
+  'started (UTC)',
+  'took',
+  'status',
+];
 
 const rowOf = (one: OperationSummary): string[] => [
   operationDisplayId(one),
@@ -85,10 +96,18 @@ const rowOf = (one: OperationSummary): string[] => [
   one.zone ?? '',
   one.state,
   one.actor ?? '',
+  one.approvedBy?.actor ?? '',
+  verifiedText(one),
   one.startedAt.slice(0, 19),
   operationDurationText(one),
   cutToColumns(toSingleLineCell(one.headline ?? ''), 70),
 ];
+
+/** A column of its own, because an unverified actor can have any name, including one that imitates a mark. */
+function verifiedText({ verified = false, approvedBy }: OperationSummary): string {
+  if (verified === (approvedBy?.verified ?? verified)) return verified ? 'yes' : 'no';
+  return verified ? 'actor' : 'approver';
+}
 
 async function list(
   session: TemporalSession,
