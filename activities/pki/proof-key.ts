@@ -32,7 +32,7 @@ export interface ProofKeyPair {
   readonly privateKey: string;
 }
 
-const storedKeySchema = z.strictObject({
+export const storedProofKeySchema = z.strictObject({
   format: z.literal(1),
   publicKey: z.string(),
   key: kmsEncryptedTextSchema,
@@ -40,7 +40,7 @@ const storedKeySchema = z.strictObject({
 
 async function readStoredKey({ s3 }: Clients, bucket: string, signal: AbortSignal) {
   const object = await readObject(s3, { bucket, key: PROOF_PRIVATE_KEY }, signal);
-  return object && parseStoredJsonText(storedKeySchema, object.text, `"${bucket}/${PROOF_PRIVATE_KEY}"`);
+  return object && parseStoredJsonText(storedProofKeySchema, object.text, `"${bucket}/${PROOF_PRIVATE_KEY}"`);
 }
 
 /** Returns the stored key, and creates it on first use. If workers race, all of them use the first one written. */
@@ -48,7 +48,7 @@ async function ensureStoredKey(
   clients: Clients,
   bucket: string,
   signal: AbortSignal,
-): Promise<z.output<typeof storedKeySchema>> {
+): Promise<z.output<typeof storedProofKeySchema>> {
   const existing = await readStoredKey(clients, bucket, signal);
   if (existing !== undefined) return existing;
   const { publicKey, privateKey } = await promisify(generateKeyPair)('rsa', {

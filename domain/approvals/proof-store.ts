@@ -5,7 +5,7 @@ import type { ProofClaim } from './proof.ts';
 export const PROOFS_FOLDER = 'approvals/';
 
 /** The private key that opens proofs, encrypted with KMS. All pki workers share it. */
-export const PROOF_PRIVATE_KEY = `${PROOFS_FOLDER}key.sealed`;
+export const PROOF_PRIVATE_KEY = `${PROOFS_FOLDER}private-key.json`;
 
 /** The key for which clients encrypt. It exists only under an approval policy, which tells clients to sign. */
 export const PROOF_PUBLIC_KEY = `${PROOFS_FOLDER}public-key.json`;

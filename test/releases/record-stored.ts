@@ -30,6 +30,7 @@ import type { InputWithZoneLockLease } from '../../activities/runtime/wrappers.t
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { machineStoreKeys, machineCertificateProfiles } from '../../activities/pki/machine-document.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
+import { maintainProofStore } from '../../activities/pki/proof-key.ts';
 import { addToOutbox, OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
 import type { NotificationReceiver } from '../../clients/notify/settings.ts';
 import { writeArchive } from '../../clients/recipes/pack.ts';
@@ -112,6 +113,7 @@ export async function recordStoredSamples(folder: string, histories?: string): P
     await recordMachines(recording);
     await recordImage(recording, folder);
     await recordResources(recording);
+    await maintainProofStore(cloud.clients, { bucket: recording.bucket, wantsProofs: true }, signal);
   });
   // Windows allows no colon in a file name.
   for (const [key, { text }] of cloud.objects) await write(`store/${key.replaceAll(':', '%3A')}`, text);

@@ -3,6 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { z } from 'zod';
 import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
+import { storedProofKeySchema } from '../../activities/pki/proof-key.ts';
+import { proofPublicKeySchema } from '../../domain/approvals/proof-store.ts';
 import { outboxSchema } from '../../clients/notify/outbox.ts';
 import { operationRecordSchema } from '../../clients/operations/records.ts';
 import { bakeResultSchema } from '../../domain/image/bake.ts';
@@ -42,6 +44,8 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   watch: [/^store\/watches\//, storedZoneWatchInputSchema],
   'operation record': [/^store\/operations\/.*\/\d+\.json$/, operationRecordSchema],
   'sealed key': [/\/key\.sealed$/, sealedKeySchema],
+  'private key for proofs': [/^store\/approvals\/private-key\.json$/, storedProofKeySchema],
+  'public key for proofs': [/^store\/approvals\/public-key\.json$/, proofPublicKeySchema],
   'machine.json': [/^machine\//, machineConfigSchema],
   certificates: [/\/certificates\.json$/, machineCertificatesSchema],
   invitation: [/\/invitation$/, externalHostInvitationSchema],
