@@ -74,6 +74,7 @@ import { borrowedBackupMutations } from './objects/borrowed-backup-mutations.ts'
 import type { objectRestoreQueries } from './objects/restore-queries.ts';
 import { objectSourceQueries } from './objects/source-queries.ts';
 import { planQueries } from './operation/plan-queries.ts';
+import { policyQueries } from './operation/policy-queries.ts';
 import { servicesRecordQueries } from './service/record-queries.ts';
 import { sweepQueries } from './zone/sweep-queries.ts';
 import type { ActivitySettings } from './settings.ts';
@@ -145,8 +146,9 @@ export const createTemporalActivities = (
   clients: WorkerAwsClients,
   temporal: Client,
   settings: StoreSettings,
-) =>
-  guardMutationsWithZoneLock(
+) => ({
+  ...asReadOnlyActivities(policyQueries(clients, temporal, settings)),
+  ...guardMutationsWithZoneLock(
     {
       ...cleanUpMutations(
         clients,
@@ -158,7 +160,8 @@ export const createTemporalActivities = (
       ...scheduleMutations(clients, temporal, settings),
     },
     createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket)),
-  );
+  ),
+});
 
 /** Creates the activities for Temporal workers that are allowed to read CA keys. */
 export const createPkiActivities = (
@@ -180,6 +183,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof objectRestoreQueries> &
   ReturnType<typeof keyQueries> &
+  ReturnType<typeof policyQueries> &
   ReturnType<typeof recoveryKeyQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */

@@ -32,6 +32,7 @@ import {
   keepWorkerVersionRegistered,
   workflowBundleVersion,
 } from './version.ts';
+import { workflowWorkerActivities } from './workflow-activities.ts';
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
@@ -130,7 +131,13 @@ async function optionsOf(
 ): Promise<Partial<WorkerOptions>> {
   if (host === 'workflows') {
     const workerDeploymentOptions = pinnedDeploymentOptions(workflowBundleVersion(bundle));
-    return { ...options, workflowBundle: bundle, workerDeploymentOptions, sinks: tracing.sinks };
+    return {
+      ...options,
+      workflowBundle: bundle,
+      workerDeploymentOptions,
+      sinks: tracing.sinks,
+      ...workflowWorkerActivities(context.approvals),
+    };
   }
   const activities = await activitiesOf(host, context, tracing);
   return {

@@ -15,3 +15,15 @@ export interface OperationActors {
   /** Who approved the plan. Absent until then, and if the operation needs no approval. */
   readonly approvedBy?: RecordedActor;
 }
+
+interface NamedActor {
+  readonly actor: string;
+  readonly actorName?: string | undefined;
+  readonly verified?: boolean | undefined;
+}
+
+export const recordedActor = ({ actor, actorName, verified = false }: NamedActor): RecordedActor => ({
+  actor,
+  ...(actorName === undefined ? {} : { actorName }),
+  verified,
+});

@@ -17,6 +17,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../workflows/environment/clean-up.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { eventually, explain, silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -49,7 +50,12 @@ suite('cleaning up after terminated operations', () => {
     };
     const connection = env.nativeConnection;
     workers = await Promise.all([
-      Worker.create({ connection, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
+      Worker.create({
+        connection,
+        taskQueue: TASK_QUEUES.workflows,
+        workflowBundle: await workflowBundle(),
+        ...workflowWorkerActivities(),
+      }),
       Worker.create({ connection, taskQueue: TASK_QUEUES.aws, activities }),
     ]);
     running = Promise.all(workers.map((worker) => worker.run()));

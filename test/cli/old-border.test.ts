@@ -25,6 +25,7 @@ import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
@@ -57,7 +58,12 @@ before(async () => {
   const unused = () => Promise.reject(new Error('not part of this test'));
   const common = { connection: temporal.nativeConnection };
   workers = await Promise.all([
-    Worker.create({ ...common, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
+    Worker.create({
+      ...common,
+      taskQueue: TASK_QUEUES.workflows,
+      workflowBundle: await workflowBundle(),
+      ...workflowWorkerActivities(),
+    }),
     Worker.create({
       ...common,
       taskQueue: zoneQueue('zone03'),

@@ -13,6 +13,7 @@ import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { addPod } from '../activities/drained-node.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
@@ -168,7 +169,12 @@ export class RunningZone {
   async startWorkers(address: string): Promise<void> {
     const connection = await NativeConnection.connect({ address });
     const workers = await Promise.all([
-      Worker.create({ connection, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
+      Worker.create({
+        connection,
+        taskQueue: TASK_QUEUES.workflows,
+        workflowBundle: await workflowBundle(),
+        ...workflowWorkerActivities(),
+      }),
       Worker.create({
         connection,
         taskQueue: zoneQueue(this.manifest.zone),

@@ -21,6 +21,7 @@ import { findSchedule, findZoneSchedules } from '../../domain/schedule-client.ts
 import { cronCadence, scheduleKey, type Cadence } from '../../domain/schedules.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { inActivity, SETTINGS } from '../activities/run-handler.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -53,7 +54,12 @@ before(async () => {
     'cluster.made': async () => ({ volumes: 0, loadBalancers: 0 }),
   };
   workers = await Promise.all([
-    Worker.create({ connection, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
+    Worker.create({
+      connection,
+      taskQueue: TASK_QUEUES.workflows,
+      workflowBundle: await workflowBundle(),
+      ...workflowWorkerActivities(),
+    }),
     Worker.create({
       connection,
       taskQueue: TASK_QUEUES.aws,

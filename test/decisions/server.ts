@@ -14,6 +14,7 @@ import {
 import type { OperationType } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { eventually, skippingServer } from '../workflows/toy-runtime.ts';
 import { Cloud } from './cloud.ts';
 import { isDeclared } from './declared.ts';
@@ -71,7 +72,12 @@ export class Server {
       shutdownForceTime: SHUTDOWN_MS,
     } as const;
     this.#workers = await Promise.all([
-      Worker.create({ ...common, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
+      Worker.create({
+        ...common,
+        taskQueue: TASK_QUEUES.workflows,
+        workflowBundle: await workflowBundle(),
+        ...workflowWorkerActivities(),
+      }),
       ...queues.map((taskQueue) => Worker.create({ ...common, taskQueue, activities })),
     ]);
     this.#ended = Promise.all(this.#workers.map((worker) => worker.run()));

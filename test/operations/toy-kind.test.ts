@@ -10,6 +10,7 @@ import { sweepQueries } from '../../activities/zone/sweep-queries.ts';
 import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { createActivitiesForResourceKind } from '../../activities/runtime/handler-activities.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { VOLUME } from './toy-kind/volume.ts';
 import { volumeHandler } from './toy-kind/volume-handler.ts';
@@ -41,6 +42,7 @@ suite('a newly added resource kind', () => {
         ...common,
         taskQueue: QUEUE,
         workflowBundle: await bundleWorkflowCode({ workflowsPath, logger }),
+        ...workflowWorkerActivities(),
       }),
       Worker.create({
         ...common,

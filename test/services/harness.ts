@@ -25,6 +25,7 @@ import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 import { planActivities } from '../workflows/plan-activities.ts';
 
@@ -98,7 +99,7 @@ export class ServiceHarness<Z extends TestZone> {
       maxHeartbeatThrottleInterval: '100 milliseconds',
     } as const;
     const hosted = [
-      { taskQueue: TASK_QUEUES.workflows, workflowBundle: bundle },
+      { taskQueue: TASK_QUEUES.workflows, workflowBundle: bundle, ...workflowWorkerActivities() },
       { taskQueue: TASK_QUEUES.aws, activities: this.#storeActivities() },
       { taskQueue: TASK_QUEUES.keeper, activities: keeperActivities(this.client) },
       { taskQueue: zoneQueue(ZONE), activities: this.#zoneActivities() },

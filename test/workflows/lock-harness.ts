@@ -24,6 +24,7 @@ import {
   registerTemporalWorkerVersion,
   workflowBundleVersion,
 } from '../../workers/version.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
@@ -87,7 +88,7 @@ export class LockHarness {
         taskQueue: TASK_QUEUES.workflows,
         workflowBundle,
         workerDeploymentOptions: pinnedDeploymentOptions(workflowBundleVersion(workflowBundle)),
-        activities: { 'toy.act': this.#act() },
+        activities: { ...workflowWorkerActivities().activities, 'toy.act': this.#act() },
       }),
       Worker.create({
         ...common,

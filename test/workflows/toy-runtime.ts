@@ -18,6 +18,7 @@ import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
@@ -167,7 +168,7 @@ export class ToyRuntime {
       connection: this.env.nativeConnection,
       taskQueue: TASK_QUEUES.aws,
       workflowBundle: await toyBundle(entry, [QUERY_GUARD_INTERCEPTOR_PATH, ...interceptors]),
-      activities: { ...this.#activities(), ...others },
+      activities: { ...workflowWorkerActivities().activities, ...this.#activities(), ...others },
       maxHeartbeatThrottleInterval: '50 milliseconds',
     });
     const running = worker.run();

@@ -26,6 +26,7 @@ import {
   registerTemporalWorkerVersion,
   workflowBundleVersion,
 } from '../../workers/version.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
 
@@ -87,7 +88,7 @@ suite('the zone watch', () => {
       connection: env.nativeConnection,
       taskQueue: TASK_QUEUES.aws,
       workflowBundle,
-      activities: { 'machines.watch': machines },
+      activities: { ...workflowWorkerActivities().activities, 'machines.watch': machines },
       workerDeploymentOptions: pinnedDeploymentOptions(version),
     });
     working = worker.runUntil(over.promise);

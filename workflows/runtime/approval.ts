@@ -1,5 +1,8 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
+import { formatScope, scopeOf } from '../../domain/approvals/scope.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
+import { operationInput } from '../../domain/operations/definition.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import type { RunControl } from './run-control.ts';
 import {
   planHashApprovedBeforeLock,
@@ -21,13 +24,27 @@ const ASKS_BEFORE_LOCK = 'asks-before-admission';
 const isApprovedWithParent = ({ input }: RunControl): boolean =>
   workflowInfo().parent !== undefined && input.doubt === undefined;
 
+/** True if the input has the hash of an approved plan, and the approval policy accepts that as the approval. */
+const isApprovedInInput = ({ input, authorization }: RunControl): boolean =>
+  input.approvedPlan !== undefined && authorization.acceptsApprovalInInput;
+
+/** If the policy requires a second person for a type that has no plan to approve, asks them to approve its input. */
+export async function approveInputIfSecondPersonNeeded(operation: RunControl): Promise<void> {
+  const { row, input, authorization } = operation;
+  if (row.approval || !authorization.needsSecondPerson) return;
+  const options = Object.entries(input).filter(([key]) => !(key in operationInput.shape) && key !== 'bucket');
+  const text = canonicalJson(Object.fromEntries(options));
+  const what = `run ${formatScope(scopeOf(workflowInfo().workflowType, input))} with ${truncate(text, 500)}`;
+  await obtainPlanApproval(operation, sha256Hex(text), what);
+}
+
 /** Asks for the approval before taking the zone lock. Skipped if the input has an approval, or no lock is needed. */
 export async function approveBeforeLocking(
   operation: RunControl,
   body: () => Promise<unknown>,
 ): Promise<void> {
-  const { row, input } = operation;
-  const asks = row.approval && row.conflicts !== 'nothing' && input.approvedPlan === undefined;
+  const { row } = operation;
+  const asks = row.approval && row.conflicts !== 'nothing' && !isApprovedInInput(operation);
   if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK))
     await runUntilApprovalWithoutLock(operation, body);
 }
@@ -53,7 +70,8 @@ export async function waitUntilMutationAllowed(operation: RunControl): Promise<v
 
 /**
  * Obtains approval for the plan with this hash. The input might already carry it (`--yes` sends the hash of the plan
- * that was shown). Otherwise the user is asked, and an unanswered question counts as a rejection.
+ * that was shown). Otherwise, or if the approval policy wants another user's approval, the operation asks,
+ * and an unanswered question counts as a rejection.
  *
  * @throws {ApplicationFailure} `Declined` if the plan is rejected, or if a different plan was approved
  */
@@ -73,20 +91,25 @@ export const hashPlanAndRunForQuestionId = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
 async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
-  if (operation.input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
-  const { approvedPlan = planHashApprovedBeforeLock(operation), doubt } = operation.input;
-  if (approvedPlan === planHash) return;
-  if (approvedPlan !== undefined) {
+  const { input, authorization } = operation;
+  if (input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
+  const approvedBeforeLock = planHashApprovedBeforeLock(operation);
+  const { approvedPlan = approvedBeforeLock, doubt } = input;
+  if (approvedPlan !== undefined && approvedPlan !== planHash) {
     throw createDeclinedFailure(
       `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; review the plan again`,
     );
   }
+  if (approvedBeforeLock === planHash) return;
+  if (isApprovedInInput(operation)) return authorization.recordApproval();
+  const id = `approve-${hashPlanAndRunForQuestionId(planHash)}`;
   const choice = await operation.ask({
-    id: `approve-${hashPlanAndRunForQuestionId(planHash)}`,
-    text: `Approve plan ${planHash.slice(0, 12)} to ${what}${doubt === undefined ? '' : `, although ${doubt}`}?`,
+    id,
+    text: `Approve plan ${planHash.slice(0, 12)} to ${what}${doubt === undefined ? '' : `, although ${doubt}`}?${authorization.approversText}`,
     choices: ['approve', 'reject'],
     default: 'reject',
   });
   if (choice !== 'approve')
     throw createDeclinedFailure(`Plan ${planHash.slice(0, 12)} to ${what} was not approved`);
+  authorization.recordApproval(id);
 }

@@ -10,6 +10,7 @@ import {
 import type { FailureType } from '../../domain/errors.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { PARENT_ACTORS_MEMO } from './authorization.ts';
 import { readAwsResourcesCreatedByCluster } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
@@ -93,6 +94,7 @@ async function start(
       executeChild(type, {
         workflowId: id,
         args: [{ ...inherited, reason: `for ${workflowId}${reason === '' ? '' : `: ${reason}`}`, ...own }],
+        memo: { [PARENT_ACTORS_MEMO]: status.actors },
         // Let the child finish even if this operation is terminated: stopping it halfway would be worse.
         parentClosePolicy: ParentClosePolicy.ABANDON,
         staticSummary: `${what}, for ${workflowId}`,

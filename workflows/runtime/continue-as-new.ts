@@ -1,11 +1,14 @@
 /** Continues a long operation as a new run. Its state travels through the zone store, since it may exceed a payload. */
 import {
+  allHandlersFinished,
   CancellationScope,
   CancelledFailure,
+  condition,
   continueAsNew,
   TemporalFailure,
   workflowInfo,
 } from '@temporalio/workflow';
+import type { OperationActors } from '../../domain/approvals/actors.ts';
 import type { ContinueAsNewStatus } from '../../domain/explain.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
@@ -31,6 +34,7 @@ export function isHistoryLong(most = MAX_EVENTS): boolean {
 /** The state that one run passes to the next. */
 interface SavedState {
   readonly status: ContinueAsNewStatus;
+  readonly actors?: OperationActors;
   readonly undos: SavedUndoStack;
   readonly fence?: Fence | undefined;
   readonly left: unknown;
@@ -52,14 +56,17 @@ export async function continueAsNewIfHistoryIsLong(
   if (!isHistoryLong(most)) return;
   const { status, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
-  const saved: SavedState = { status: status.past, undos: undos.left, fence, left };
+  const saved: SavedState = { status: status.past, actors: status.actors, undos: undos.left, fence, left };
   const text = JSON.stringify(saved);
   const pages = await writeTextToStoreInPages(nameOf(operation, runs), text, (page, summary) =>
     operation.mutate['page.write'](page, summary),
   );
   // A pause or an abort is not passed to the next run, so both are handled here.
-  do await operation.waitIfPaused();
-  while (status.paused);
+  do {
+    // A control whose proof is still being verified would be lost.
+    if (!allHandlersFinished()) await condition(allHandlersFinished);
+    await operation.waitIfPaused();
+  } while (status.paused || !allHandlersFinished());
   if (CancellationScope.current().consideredCancelled) throw new CancelledFailure('Aborted');
   const { startedAt } = status.progress();
   await continueAsNew({ ...input, earlier: { runs, pages, sha256: sha256Hex(text), startedAt } });
@@ -71,10 +78,11 @@ export async function restoreStateAfterContinueAsNew(
   admission: ZoneLockClient,
   earlier: Earlier,
 ): Promise<void> {
-  const { status, undos, fence, left } = await CancellationScope.nonCancellable(() =>
+  const { status, actors, undos, fence, left } = await CancellationScope.nonCancellable(() =>
     readSavedState(operation, earlier),
   );
   operation.status.restore(status);
+  if (actors !== undefined) operation.status.setActors(actors);
   operation.undos.restore(undos);
   operation.carriedState = left;
   admission.restore(fence);

@@ -32,6 +32,7 @@ import type { OperationStatus } from './status.ts';
 export interface ControlSender {
   readonly actor: string;
   readonly actorName?: string | undefined;
+  readonly verified?: true;
 }
 
 /**

@@ -173,6 +173,8 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
     workflowId,
     type: workflowType,
     input: { ...input, earlier: undefined },
+    verified: false,
+    ...status.actors,
     startedAt,
     endedAt: new Date().toISOString(),
     decisions: status.decisions,

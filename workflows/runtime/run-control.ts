@@ -4,6 +4,7 @@ import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
+import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
 import { requireZoneLock } from './early-approval.ts';
 import { askUser, handleStepFailure, type QuestionSpec, type QuestionContext } from './questions.ts';
@@ -15,6 +16,7 @@ export class RunControl implements QuestionContext {
   readonly row: OperationDefinition;
   readonly input: OperationInput & LockScopeInput;
   readonly status: OperationStatus;
+  readonly authorization: Authorization;
   /** The operation's undo stack. Only the runtime uses it directly; workflows call `commit` and `passCommitPoint`. */
   readonly undos = new UndoStack();
   #ending: TemporalFailure | undefined;
@@ -25,6 +27,7 @@ export class RunControl implements QuestionContext {
     this.row = row;
     this.input = input;
     this.status = status;
+    this.authorization = new Authorization(row, input, status);
     this.#onFailure = input.onFailure;
   }
 

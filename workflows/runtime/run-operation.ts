@@ -22,7 +22,7 @@ import {
 import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
-import { approveBeforeLocking } from './approval.ts';
+import { approveBeforeLocking, approveInputIfSecondPersonNeeded } from './approval.ts';
 import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { Operation } from './operation.ts';
@@ -42,7 +42,7 @@ export async function runOperation<S extends InputSchema, R>(
   const root = new CancellationScope();
   const operation: Operation = new Operation(row, input, status, () => admission.fence);
   const admission = createZoneLockClient(operation);
-  installOperationHandlers(status, () => root.cancel());
+  installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
     // Unlike an abort, a workflow cancellation has no validator to refuse it. Past a commit point, it is ignored here.
     if (status.noReturn !== undefined) return;
@@ -55,6 +55,9 @@ export async function runOperation<S extends InputSchema, R>(
       asFailures(async () => {
         if (input.earlier) await restoreStateAfterContinueAsNew(operation, admission, input.earlier);
         else {
+          await operation.authorization.verifyStarter(raw as object);
+          operation.authorization.assertStartPermitted();
+          await approveInputIfSecondPersonNeeded(operation);
           await approveBeforeLocking(operation, () => body(operation, input));
           await admission.admit();
         }
@@ -115,6 +118,8 @@ function parseInput<S extends InputSchema>(
     const input = parse(schema, migrateDeprecatedInput(workflowType, raw), what);
     refuseDisallowedActor(input, startedBy, what);
     refuseForgedState(input, what);
+    // The proof is read from the raw input. It must not reach a plan, a record or the next run.
+    delete input.proof;
     return input;
   } catch (error) {
     if (!(error instanceof InvalidInput)) throw error;

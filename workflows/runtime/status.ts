@@ -9,6 +9,7 @@ import {
   upsertSearchAttributes,
   workflowInfo,
 } from '@temporalio/workflow';
+import type { OperationActors } from '../../domain/approvals/actors.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import {
   operationStatusMarkdown,
@@ -48,7 +49,8 @@ class StatusPublisher {
 
   write(explanation: Explanation): void {
     // Compare the unescaped text, as recorded histories did: a change in when the memo is written would break replay.
-    const text = operationStatusMarkdown(explanation, String);
+    const { verified, approvedBy } = explanation;
+    const text = operationStatusMarkdown(explanation, String) + JSON.stringify({ verified, approvedBy });
     if (text === this.#text) return;
     this.#text = text;
     setCurrentDetails(operationStatusMarkdown(explanation));
@@ -179,6 +181,7 @@ export class OperationStatus {
   #question: OperationQuestion | undefined;
   #questions = 0;
   #noReturn: string | undefined;
+  #actors: OperationActors = {};
   #isStale = false;
 
   constructor(input: OperationInput & { readonly zone?: string | undefined }) {
@@ -211,6 +214,17 @@ export class OperationStatus {
   readonly whileWaiting: OperationWaits['during'] = (wait, body) => this.#waits.during(wait, body);
   readonly withProgressDeadline: OperationWaits['expecting'] = (progressMs, what, body) =>
     this.#waits.expecting(progressMs, what, body);
+
+  get actors(): OperationActors {
+    return this.#actors;
+  }
+
+  /** Notes that the starter was verified, which may have changed the input's actor, or who approved the plan. */
+  setActors(actors: OperationActors): void {
+    this.#actors = { ...this.#actors, ...actors };
+    if (actors.verified) this.#publisher.announce(this.#identity());
+    this.#publish();
+  }
 
   pause(paused: NonNullable<Explanation['paused']>): void {
     this.#paused = paused;
@@ -291,6 +305,7 @@ export class OperationStatus {
     const { waits, question, paused, noReturn } = snapshot;
     return {
       ...this.#identity(),
+      ...this.#actors,
       startedAt: this.#startedAt,
       state: stateOf(snapshot),
       headline: headlineOf(snapshot),

@@ -55,7 +55,7 @@ export async function readSchedules(
   return all.flat().toSorted((a, b) => a.id.localeCompare(b.id));
 }
 
-async function readSchedule(
+export async function readSchedule(
   s3: S3Client,
   name: S3ObjectLocation,
   signal: AbortSignal,

@@ -1,0 +1,50 @@
+/** What an operation reads in order to apply the approval policy. */
+import type { S3Client } from '@aws-sdk/client-s3';
+import { Context } from '@temporalio/activity';
+import type { Client } from '@temporalio/client';
+import { isEqualJson } from '../../domain/hash.ts';
+import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
+import { scheduleKey } from '../../domain/schedules.ts';
+import { readSchedule, readZoneWatchSettings } from '../cloud/store/schedules.ts';
+import { asActivity } from '../runtime/failures.ts';
+
+export interface ScheduledStart {
+  /** The id of the schedule that the operation's actor names. */
+  readonly id: string;
+  readonly type: string;
+  /** The operation's input, as it was sent. */
+  readonly input: object;
+}
+
+/**
+ * Any Temporal client can create a schedule or a ZoneWatch workflow, or claim to be one. Only their copies in the zone
+ * store show that a user with write access to the store has set them up.
+ */
+export const policyQueries = (
+  { s3 }: { readonly s3: S3Client },
+  temporal: Client,
+  { bucket }: { readonly bucket: string },
+) => ({
+  /** True if the zone store has this schedule, with exactly this operation type and input. */
+  'schedule.matches': asActivity('check the schedule', async (start: ScheduledStart): Promise<boolean> => {
+    const key = scheduleKey(start.id);
+    const schedule =
+      (await readSchedule(s3, { bucket, key }, Context.current().cancellationSignal)) ??
+      (isOldBackup(start) ? await findSchedule(temporal.schedule, start.id) : undefined);
+    return schedule?.type === start.type && isEqualJson(schedule.input, start.input);
+  }),
+
+  /** True if the zone store says that failed machines of this zone are replaced automatically. */
+  'watch.enabled': asActivity(
+    'check the zone watch',
+    async ({ zone }: { readonly zone: string }): Promise<boolean> =>
+      (await readZoneWatchSettings(s3, bucket, zone, Context.current().cancellationSignal)) !== undefined,
+  ),
+});
+
+/** Release 0.1.0 stored no copy of its backup schedules, which can be recognized by their `retention`. */
+const isOldBackup = ({ id, type, input }: ScheduledStart): boolean =>
+  type === 'EtcdBackupRestore' &&
+  'retention' in input &&
+  'zone' in input &&
+  id === backupScheduleId(String(input.zone));

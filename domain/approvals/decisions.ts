@@ -1,0 +1,73 @@
+/** The policy's verdict on a start or a control. Each function returns the reason for a refusal, or `undefined`. */
+import { approversOf, isPermitted, needsSecondPerson, permittedUsers, userOf } from './permissions.ts';
+import { UNSIGNED_ACTIONS, type ApprovalPolicy } from './policy.ts';
+import type { VerifiedSigner } from './proof.ts';
+import { formatScope, type OperationScope } from './scope.ts';
+
+/** Returns the actor that a verified proof stands for: its signer, or the Slack user for whom a bot vouches. */
+export function actorOfSigner(
+  policy: ApprovalPolicy,
+  { person, slackUser }: VerifiedSigner,
+): { readonly actor: string } | { readonly refusal: string } {
+  if (slackUser === undefined) return { actor: person };
+  return policy.slack?.bots.includes(person)
+    ? { actor: `slack:${slackUser}` }
+    : {
+        refusal: `${person} is not listed under "approvals.slack.bots", and so cannot vouch for a Slack user`,
+      };
+}
+
+const whoMay = (users: readonly string[]): string =>
+  users.length === 0 ? 'no user may' : `allowed: ${users.join(', ')}`;
+
+/** @param needsApproval whether the operation's type has a plan to approve */
+export function startRefusal(
+  policy: ApprovalPolicy,
+  scope: OperationScope,
+  starter: string,
+  needsApproval: boolean,
+): string | undefined {
+  if (!isPermitted(policy, starter, 'start', scope))
+    return `the approval policy does not let ${starter} start ${formatScope(scope)} (${whoMay(permittedUsers(policy, 'start', scope))})`;
+  if ((needsApproval || needsSecondPerson(policy, scope)) && approversOf(policy, scope, starter).length === 0)
+    return `the approval policy lets no user approve ${formatScope(scope)} if ${starter} starts it`;
+  return undefined;
+}
+
+/** True if the `approvedPlan` of a start counts as the approval. */
+export const mayApproveOwnPlan = (policy: ApprovalPolicy, scope: OperationScope, starter: string): boolean =>
+  approversOf(policy, scope, starter).includes(userOf(policy, starter));
+
+/** @param action `pause`, `resume`, `abort`, or the choice that answers a question */
+export const isAllowedUnsigned = (policy: ApprovalPolicy, action: string): boolean =>
+  policy.unsigned.some((allowed) => allowed === action);
+
+export interface ControlAttempt {
+  /** `pause`, `resume`, `abort`, or the choice that answers a question. */
+  readonly action: string;
+  /** The verified sender. */
+  readonly actor: string;
+  /** The actor who started the operation. */
+  readonly starter: string;
+}
+
+export function controlRefusal(
+  policy: ApprovalPolicy,
+  scope: OperationScope,
+  { action, actor, starter }: ControlAttempt,
+): string | undefined {
+  if (isAllowedUnsigned(policy, action)) return undefined;
+  const what = formatScope(scope);
+  if (action === 'approve') {
+    const approvers = approversOf(policy, scope, starter);
+    if (approvers.includes(userOf(policy, actor))) return undefined;
+    return userOf(policy, actor) === userOf(policy, starter) && needsSecondPerson(policy, scope)
+      ? `${actor} started this operation, and ${what} needs a second person (${whoMay(approvers)})`
+      : `the approval policy does not let ${actor} approve ${what} (${whoMay(approvers)})`;
+  }
+  if (isPermitted(policy, actor, 'approve', scope)) return undefined;
+  // These actions stop the approved plan or carry on with it. Any other answer can go beyond it.
+  const staysWithinPlan = UNSIGNED_ACTIONS.some((one) => one === action);
+  if (staysWithinPlan && isPermitted(policy, actor, 'start', scope)) return undefined;
+  return `the approval policy does not let ${actor} ${staysWithinPlan ? 'start or approve' : 'answer the questions of'} ${what}`;
+}

@@ -1,0 +1,262 @@
+/** Applies the approval policy to an operation: to its start, and to each control that it receives. */
+import {
+  ActivityCancellationType,
+  ActivityFailure,
+  CancellationScope,
+  condition,
+  isCancellation,
+  patched,
+  scheduleLocalActivity,
+  upsertMemo,
+  workflowInfo,
+  type ActivityOptions,
+} from '@temporalio/workflow';
+import { recordedActor, type OperationActors } from '../../domain/approvals/actors.ts';
+import {
+  actorOfSigner,
+  controlRefusal,
+  isAllowedUnsigned,
+  mayApproveOwnPlan,
+  startRefusal,
+} from '../../domain/approvals/decisions.ts';
+import { approversOf, needsSecondPerson } from '../../domain/approvals/permissions.ts';
+import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
+import {
+  controlSubject,
+  startSubject,
+  WANTS_PROOFS_MEMO,
+  type VerifyActorInput,
+} from '../../domain/approvals/proof.ts';
+import { scopeOf, type OperationScope } from '../../domain/approvals/scope.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import type { LockScopeInput } from '../../domain/lock/scope.ts';
+import type { ControlMessage } from '../../domain/operations/control-messages.ts';
+import {
+  isStartedBySchedule,
+  isStartedByZoneWatch,
+  type OperationDefinition,
+  type OperationInput,
+} from '../../domain/operations/definition.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
+import { scheduleActivityWithoutLockLease, scheduleReadOnlyActivity } from './activities.ts';
+import type { AuthorizeControl, ControlSender } from './controls.ts';
+import { createDeclinedFailure } from './questions.ts';
+import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
+import type { OperationStatus } from './status.ts';
+
+/** Patch id. Older runs know no policy, and apply each control at once. */
+const APPROVAL_POLICY = 'approval-policy';
+
+/** The memo field in which a parent tells its child who started and approved it. */
+export const PARENT_ACTORS_MEMO = 'parentActors';
+
+/** How long to wait for the pki worker. A control that is allowed unsigned, such as an abort, must not wait long. */
+const VERIFY_TIMEOUT = { start: '5 minutes', control: '15 seconds', optional: '2 seconds' } as const;
+
+/** Nothing has to be undone after a check, so an abort does not wait for it. */
+const CHECK_OPTIONS: ActivityOptions = {
+  ...SHORT_ACTIVITY_OPTIONS,
+  cancellationType: ActivityCancellationType.TRY_CANCEL,
+};
+
+const SIGN_IN = 'use the CLI (see "zonewright context login"), the library or Slack';
+
+type Identity = { readonly actor: string } | { readonly refusal: string };
+
+export class Authorization {
+  readonly #row: OperationDefinition;
+  readonly #input: OperationInput & LockScopeInput;
+  readonly #status: OperationStatus;
+  /** Resolves once the policy is known. `undefined` in a run that began before policies existed. */
+  readonly #reading: Promise<void> | undefined;
+  /** `null` if there is no policy, `undefined` until it is known. */
+  #policy: ApprovalPolicy | null | undefined = null;
+
+  constructor(row: OperationDefinition, input: OperationInput & LockScopeInput, status: OperationStatus) {
+    this.#row = row;
+    this.#input = input;
+    this.#status = status;
+    if (!patched(APPROVAL_POLICY)) return;
+    const { parent, memo } = workflowInfo();
+    // Only a workflow can start a child, whereas any client can set the memo of a workflow that it starts.
+    const inherited = parent && (memo?.[PARENT_ACTORS_MEMO] as OperationActors | undefined);
+    status.setActors({ verified: false, ...inherited });
+    this.#policy = undefined;
+    this.#reading = CancellationScope.nonCancellable(() => this.#readPolicy());
+  }
+
+  get #scope(): OperationScope {
+    return scopeOf(workflowInfo().workflowType, this.#input);
+  }
+
+  /** The policy, if there is one and a user started this operation directly. */
+  get #policyForUser(): ApprovalPolicy | undefined {
+    const isDirect = workflowInfo().parent === undefined && !isStartedBySchedule(this.#input.actor);
+    return isDirect ? (this.#policy ?? undefined) : undefined;
+  }
+
+  /** True if the operation must be approved by a user other than its starter, even if its type needs no approval. */
+  get needsSecondPerson(): boolean {
+    const policy = this.#policyForUser;
+    return policy !== undefined && needsSecondPerson(policy, this.#scope);
+  }
+
+  /** True if the `approvedPlan` of the input is an approval. Otherwise it only fixes which plan may run. */
+  get acceptsApprovalInInput(): boolean {
+    if (!this.#policy || workflowInfo().parent !== undefined) return true;
+    return mayApproveOwnPlan(this.#policy, this.#scope, this.#input.actor);
+  }
+
+  /** A sentence that names the users who may approve, to follow the question. Empty without a policy. */
+  get approversText(): string {
+    if (!this.#policy) return '';
+    const users = approversOf(this.#policy, this.#scope, this.#input.actor);
+    const second = this.needsSecondPerson ? ' It needs a second person.' : '';
+    return `${second} May approve: ${users.join(', ') || 'no user'}.`;
+  }
+
+  /** Records who approved the plan: the sender of the answer to this question, or else the operation's starter. */
+  recordApproval(question?: string): void {
+    if (this.#reading === undefined) return;
+    const { decisions, actors } = this.#status;
+    const answer = decisions.findLast((decision) => decision.question === question);
+    // A child that did not ask keeps the approver of its parent.
+    if (answer === undefined && workflowInfo().parent !== undefined) return;
+    this.#status.setActors({ approvedBy: recordedActor(answer ?? { ...this.#input, ...actors }) });
+  }
+
+  /**
+   * Establishes who started the operation. A verified user replaces the actor that the input claims.
+   *
+   * @param raw the workflow's input as it was sent
+   * @throws {ApplicationFailure} `Declined` if there is a policy and the starter cannot be verified
+   */
+  async verifyStarter(raw: object): Promise<void> {
+    if (this.#reading === undefined) return;
+    // A condition resumes only after the controls that arrived with the start, so that a pause precedes the first step.
+    await condition(() => this.#policy !== undefined);
+    const policy = this.#policy;
+    if (!policy) return;
+    const { workflowId, workflowType: type, parent, cronSchedule, retryPolicy } = workflowInfo();
+    const { actor } = this.#input;
+    if (parent !== undefined) return isStartedByZoneWatch(actor) ? this.#verifyZoneWatch() : undefined;
+    // Temporal would start such a workflow again with its input, which after continue-as-new counts as approved.
+    if (cronSchedule || retryPolicy)
+      throw refuseStart(
+        'under the approval policy, an operation cannot have a cron schedule or a retry policy',
+      );
+    if (isStartedBySchedule(actor)) return this.#verifySchedule(raw);
+    const { proof } = raw as { readonly proof?: unknown };
+    if (proof === undefined)
+      throw refuseStart(`the approval policy requires a proof of who starts an operation; ${SIGN_IN}`);
+    const request = { proof, subject: startSubject({ workflowId, type }, raw), message: 'start' };
+    const identity = await this.#status.whileWaiting(
+      { what: 'the pki worker to verify who started it' },
+      () => verify(policy, request, VERIFY_TIMEOUT.start),
+    );
+    if ('refusal' in identity) throw refuseStart(identity.refusal);
+    Object.assign(this.#input, verifiedSender(identity.actor, this.#input));
+    this.#status.setActors({ verified: true });
+  }
+
+  /** @throws {ApplicationFailure} `Declined` if the policy does not let the verified starter run this operation */
+  assertStartPermitted(): void {
+    const policy = this.#policyForUser;
+    const refusal = policy && startRefusal(policy, this.#scope, this.#input.actor, this.#row.approval);
+    if (refusal !== undefined) throw refuseStart(refusal);
+  }
+
+  readonly authorizeControl: AuthorizeControl = (message, messageId) =>
+    this.#policy === null
+      ? undefined
+      : CancellationScope.nonCancellable(() => this.#checkControl(message, messageId));
+
+  async #readPolicy(): Promise<void> {
+    const policy = await scheduleLocalActivity<ApprovalPolicy | null>('policy.read', [], {
+      startToCloseTimeout: '1 minute',
+      summary: 'reading the approval policy',
+    });
+    this.#policy = policy ?? null;
+    if (!policy) return;
+    upsertMemo({ [WANTS_PROOFS_MEMO]: true });
+  }
+
+  async #checkControl(message: ControlMessage, messageId: string): Promise<ControlSender> {
+    await this.#reading;
+    const policy = this.#policy;
+    const { control, choice, proof, actor, actorName } = message;
+    if (!policy) return { actor, actorName };
+    const action = choice ?? control;
+    const refuse = (reason: string) =>
+      createDeclinedFailure(`Cannot ${choice === undefined ? control : `decide "${choice}"`}: ${reason}`);
+    const isOptional = isAllowedUnsigned(policy, action);
+    const { workflowId, firstExecutionRunId: run, workflowType: type } = workflowInfo();
+    const subject = controlSubject({ workflowId, run, type }, control, message);
+    const identity =
+      proof === undefined
+        ? { refusal: `the approval policy requires a proof of who sends this; ${SIGN_IN}` }
+        : await verify(
+            policy,
+            { proof, subject, message: messageId },
+            isOptional ? VERIFY_TIMEOUT.optional : VERIFY_TIMEOUT.control,
+          );
+    if ('refusal' in identity) {
+      if (isOptional) return { actor, actorName };
+      throw refuse(identity.refusal);
+    }
+    const attempt = { action, actor: identity.actor, starter: this.#input.actor };
+    const refusal = controlRefusal(policy, this.#scope, attempt);
+    if (refusal !== undefined) throw refuse(refusal);
+    return { ...verifiedSender(identity.actor, message), verified: true };
+  }
+
+  async #verifySchedule(input: object): Promise<void> {
+    const id = this.#input.actor.slice('schedule:'.length);
+    const start = { id, type: workflowInfo().workflowType, input };
+    const options = { ...CHECK_OPTIONS, summary: `checking schedule ${id}` };
+    if (!(await scheduleReadOnlyActivity['schedule.matches'](start, options)))
+      throw refuseStart(`the zone store has no schedule "${id}" that starts this operation with this input`);
+    this.#status.setActors({ verified: true });
+  }
+
+  async #verifyZoneWatch(): Promise<void> {
+    const { zone = '' } = this.#input;
+    const { parent, root = parent } = workflowInfo();
+    const options = { ...CHECK_OPTIONS, summary: `checking the zone watch of ${zone}` };
+    const isEnabled =
+      root?.workflowId === zoneWatchWorkflowId(zone) &&
+      (await scheduleReadOnlyActivity['watch.enabled']({ zone }, options));
+    if (!isEnabled)
+      throw refuseStart(`"${root?.workflowId}" is not the zone watch that is enabled for ${zone}`);
+    this.#status.setActors({ verified: true });
+  }
+}
+
+const refuseStart = (reason: string) =>
+  createDeclinedFailure(`Cannot start "${workflowInfo().workflowId}": ${reason}`);
+
+/** A display name is kept only for a Slack user, for whom the bot vouches. A person could claim any name. */
+const verifiedSender = (actor: string, claimed: ControlSender): ControlSender => ({
+  actor,
+  actorName: actor.startsWith('slack:') ? claimed.actorName : undefined,
+});
+
+async function verify(
+  policy: ApprovalPolicy,
+  request: VerifyActorInput,
+  timeout: (typeof VERIFY_TIMEOUT)[keyof typeof VERIFY_TIMEOUT],
+): Promise<Identity> {
+  try {
+    const signer = await scheduleActivityWithoutLockLease['actor.verify'](request, {
+      ...CHECK_OPTIONS,
+      scheduleToCloseTimeout: timeout,
+      taskQueue: TASK_QUEUES.pki,
+      summary: 'verifying a proof',
+    });
+    return signer.verified ? actorOfSigner(policy, signer) : { refusal: signer.reason };
+  } catch (error) {
+    if (!(error instanceof ActivityFailure) || isCancellation(error)) throw error;
+    return { refusal: `the pki worker did not verify the proof within ${timeout}: ${reasonOf(error)}` };
+  }
+}
