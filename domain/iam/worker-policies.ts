@@ -112,6 +112,16 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
     'iam:UntagRole',
     'iam:UntagInstanceProfile',
     'elasticloadbalancing:RemoveTags',
+    // For the checks of a hand-written input, which a client makes for every other input.
+    'ec2:DescribeAvailabilityZones',
+    'ec2:DescribeInstanceTypeOfferings',
+    'ec2:DescribeInstanceTypes',
+    's3:GetBucketPolicy',
+    's3:GetBucketPublicAccessBlock',
+    's3:GetBucketVersioning',
+    's3:GetEncryptionConfiguration',
+    'servicequotas:GetAWSDefaultServiceQuota',
+    'servicequotas:GetServiceQuota',
   ],
   pki: ['s3:ListBucket'],
   keeper: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucket'],
@@ -174,7 +184,10 @@ const below = (
 
 /** The resources and conditions of each action. The first matching rule applies, and every action must match one. */
 const RULES: readonly Rule[] = [
-  [/^s3:ListBucket/, ({ region, bucket }) => ({ Resource: [`arn:${partitionOf(region)}:s3:::${bucket}`] })],
+  [
+    /^s3:(ListBucket|GetBucket|GetEncryptionConfiguration)/,
+    ({ region, bucket }) => ({ Resource: [`arn:${partitionOf(region)}:s3:::${bucket}`] }),
+  ],
   [/^s3:GetObject$/, (place, host) => below(place, [...FOLDERS[host], ...(READS[host] ?? [])])],
   [/^s3:/, (place, host) => below(place, FOLDERS[host])],
   [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
@@ -205,7 +218,7 @@ const RULES: readonly Rule[] = [
   ],
   [/^elasticloadbalancing:Describe|^ec2:GetSubnetCidrReservations/, ANYWHERE],
   [/^elasticloadbalancing:/, to(arn('elasticloadbalancing', `REGION:ACCOUNT:*/${BALANCER_PREFIX}*`))],
-  [/^ec2:Describe/, ANYWHERE],
+  [/^ec2:Describe|^servicequotas:Get/, ANYWHERE],
   [
     // Workers cannot stop, delete or tag resources that zonewright did not create.
     TAG_RESTRICTED_ACTIONS,
