@@ -90,6 +90,8 @@ export interface Explanation extends OperationActors {
   /** Activities that are being retried. The client adds them from Temporal. */
   readonly retries?: readonly ActivityRetry[];
   readonly question?: OperationQuestion;
+  /** The plan that `question` asks to approve. Set if the operation started from a hand-written input. */
+  readonly plan?: string;
   readonly paused?: {
     readonly by: string;
     readonly byName?: string;
@@ -154,6 +156,8 @@ export function operationStatusMarkdown(
   if (explanation.noReturn !== undefined)
     lines.push(`- cannot be aborted any more: ${escape(explanation.noReturn)}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
+  // An indented code block needs no escaping, and no text can end it early.
+  if (explanation.plan !== undefined) lines.push('**Plan**', explanation.plan.replaceAll(/^/gm, '    '));
   // Markdown joins lines unless a blank line separates them.
   return lines.join('\n\n');
 }

@@ -8,6 +8,7 @@ import { recipeFileSchema } from '../domain/recipe.ts';
 import { servicesSchema } from '../domain/services/spec/spec.ts';
 import { zoneFileSchema } from '../domain/zone/spec/spec.ts';
 import { withWrittenForms } from './editor-forms.ts';
+import { inputJsonSchemas } from './input-schemas.ts';
 
 export const FILE_SCHEMAS = {
   zone: zoneFileSchema,
@@ -20,7 +21,9 @@ export const FILE_SCHEMAS = {
 };
 
 /** The schemas by file name: `zone` is written to `zone.schema.json`. */
-export const jsonSchemas = (): Record<string, object> =>
+export const jsonSchemas = (): Record<string, object> => ({ ...fileJsonSchemas(), ...inputJsonSchemas() });
+
+const fileJsonSchemas = (): Record<string, object> =>
   Object.fromEntries(
     Object.entries(FILE_SCHEMAS).map(([name, one]) => {
       const strict = z.toJSONSchema(one, { io: 'input', unrepresentable: 'any' });

@@ -20,6 +20,7 @@ import {
 import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
+import { handWrittenInputActivities } from './hand-written-inputs.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { startProofStoreLoop } from './proof-store.ts';
 import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
@@ -120,6 +121,7 @@ async function activitiesOf(
       replicaBucket: store.replica?.bucket,
     }),
     ...createTemporalActivities(clients, temporal, stored),
+    ...handWrittenInputActivities(context, clients, temporal),
   };
 }
 

@@ -1,9 +1,9 @@
 /** Starts a roll of a service that is already being rolled: it queues behind the running roll, and may abort it. */
-import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import type { Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { firstRunIdOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { controlOperation } from '../operations/controls.ts';
 import type { OperationRequest } from './request.ts';
+import { findRunningOperation } from './running-operation.ts';
 
 export interface RunningRoll {
   readonly id: string;
@@ -17,29 +17,30 @@ export interface RunningRoll {
  * Finds the running roll of a service. At most one more roll may queue behind it.
  *
  * @param id the workflow id that a roll of this service normally gets
+ * @param except a workflow id to ignore
  * @throws {ClientError} if a second roll is already queued
  */
-export async function findRunningRoll(client: Client, id: string): Promise<RunningRoll | undefined> {
+export async function findRunningRoll(
+  client: Client,
+  id: string,
+  except?: string,
+): Promise<RunningRoll | undefined> {
   // Service names cannot contain underscores, so this cannot be another service's id.
   const other = `${id}_next`;
-  const [first, second] = await Promise.all([id, other].map((one) => runningOperationId(client, one)));
+  const [first, second] = await Promise.all(
+    [id, other].map((one) => findRunningOperation(client, { type: 'RollingServiceUpdate', id: one }, except)),
+  );
   if (first !== undefined && second !== undefined) {
-    throw new ClientError(EXIT.refused, `Cannot queue another roll: "${id}" and "${other}" are both open`, {
-      expectation: 'at most one open roll of the service; abort the queued one with "zonewright op abort"',
-    });
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot queue another roll: "${first.workflowId}" and "${second.workflowId}" are both open`,
+      {
+        expectation: 'at most one open roll of the service; abort the queued one with "zonewright op abort"',
+      },
+    );
   }
-  if (first !== undefined) return { id, operation: first, next: other };
-  return second === undefined ? undefined : { id: other, operation: second, next: id };
-}
-
-async function runningOperationId(client: Client, id: string): Promise<string | undefined> {
-  try {
-    const found = await client.workflow.getHandle(id).describe();
-    return found.status.name === 'RUNNING' ? operationIdOf(id, firstRunIdOf(found)) : undefined;
-  } catch (error) {
-    if (error instanceof WorkflowNotFoundError) return undefined;
-    throw error;
-  }
+  if (first !== undefined) return { id: first.workflowId, operation: first.operation, next: other };
+  return second === undefined ? undefined : { id: second.workflowId, operation: second.operation, next: id };
 }
 
 type Roll = OperationRequest<'RollingServiceUpdate'>;

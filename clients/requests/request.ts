@@ -1,6 +1,6 @@
 /** An operation request: the plan and input of an operation that is prepared but not yet started. */
 import type { Client, WorkflowHandle } from '@temporalio/client';
-import type { OperationType, StartInput } from '../../domain/operations.ts';
+import { operations, type OperationType, type StartInput } from '../../domain/operations.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import type * as workflows from '../../workflows/index.ts';
 import type { Requester } from './start-options.ts';
@@ -65,6 +65,11 @@ export function operationRequest<T extends OperationType>(
   return {
     ...request,
     start: async (client, starter, requestId) => {
+      // No lock keeps two such operations apart, and Temporal refuses a duplicate only by its workflow id.
+      if (operations[request.type].conflicts === 'nothing') {
+        const { findUnderAnotherId, refuseDuplicate } = await import('./running-operation.ts');
+        refuseDuplicate(request.id, await findUnderAnotherId(client, request));
+      }
       await request.provide?.();
       const { startWorkflow } = await import('./start.ts');
       return startWorkflow(client, request, starter, requestId);

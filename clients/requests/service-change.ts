@@ -60,14 +60,14 @@ export async function prepareServiceChange(
 
 /** Queues the request behind the service's running roll. Returns it unchanged if no roll is running. */
 async function queueBehindRunningRoll(
-  { temporal, progress }: RequestDependencies,
+  { temporal, progress, workflowId }: RequestDependencies,
   { zone, recorded }: ZoneState,
   request: Request,
   desired: DesiredService,
   { supersede = false }: RollFlags,
 ): Promise<Request> {
   const { findRunningRoll, withAbortOfRunningRoll } = await import('./concurrent-roll.ts');
-  const first = await findRunningRoll(await temporal(), request.id);
+  const first = await findRunningRoll(await temporal(), request.id, workflowId);
   if (first === undefined) return request;
   const { service, spec } = desired;
   const hash = queuedChangeHash(zone, desired);

@@ -9,4 +9,6 @@ export interface RequestDependencies {
   readonly temporal: () => Promise<Client>;
   readonly tool: ToolResolver;
   readonly progress: (line: string) => void;
+  /** Set if the operation's workflow is already running and plans itself, so that it does not count as another one. */
+  readonly workflowId?: string | undefined;
 }

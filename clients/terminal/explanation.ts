@@ -51,6 +51,7 @@ export function formatExplainOutput(explained: OperationStatusWithSource): strin
     // Skip the line that repeats the headline, such as an open question.
     ...formatOperationWaitLines(explanation).filter((line) => line !== headline),
     ...recordsToAdd(explanation),
+    ...(explanation.plan === undefined ? [] : ['', printableMessage(explanation.plan), '']),
     ...(youCan.length > 0 ? [`you can: ${youCan.join(', ')}`] : []),
     ...answeredQuestionLines(explanation),
     ...(state === 'done' && formatOperationResult(result) !== '' ? [formatOperationResult(result)] : []),

@@ -15,7 +15,8 @@ const STARTERS = { person: 'user', schedule: 'schedule', watch: 'zone watch' } a
 
 const INTRODUCTION = `An operation is a Temporal workflow that creates, changes or checks a zone or an image. The page for each operation
 lists its steps and what a failure leaves behind. For instructions, see the guides to [zones](../zones.md), [images](../images.md),
-[nodes](../nodes.md), [services](../services.md) and [backups](../backups.md).`;
+[nodes](../nodes.md), [services](../services.md) and [backups](../backups.md). To start an operation with \`temporal workflow start\`
+or in the Temporal UI, see [Workflow inputs](../inputs.md).`;
 
 const COLUMNS = `- **Approval**: the operation changes nothing until its plan is approved.
 - **Locks**: what the operation holds exclusively. A conflicting operation waits in a queue.

@@ -73,6 +73,7 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['connections/bad.ts', '../clients/cli/program.ts', /domain\/ only/],
   ['connections/bad.ts', '../sandbox/state.ts', /domain\/ only/],
   ['workers/bad.ts', '../clients/cli/program.ts', /must not import clients/],
+  ['workers/hand-written-inputs.ts', '../clients/cli/program.ts', /must not import a front end/],
   ['workers/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
   ['sandbox/bad.ts', '../workers/main.ts', /emulates AWS/],
   ['toolchain/bad.ts', '../sandbox/processes.ts', /imports domain\/ only/],

@@ -11,6 +11,7 @@ import { encryptionKeyOfRecoverySet, manifestOfRecoverySet } from '../../domain/
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { good, json, run } from '../system/cli.ts';
 import { inside, type Machine } from '../system/machines.ts';
+import { resultOf, startByHand } from '../system/temporal-cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const CACHE = '/var/cache/zonewright-worker';
@@ -141,6 +142,15 @@ suite('backups of a zone', () => {
     assert.equal(refused.code, 3);
     assert.match(refused.stderr, /it is damaged\n {2}expected: a proven backup/);
     assert.equal((await run('etcd', 'restore', ZONE, 'latest', '--yes')).code, 2);
+  });
+
+  test('"temporal workflow start" takes a backup from a hand-written input', async () => {
+    const id = await startByHand('EtcdBackupRestore', { zone: ZONE, onFailure: 'roll-back' });
+    const { backup, verdict } = await resultOf<Done['result']>(id);
+    assert.equal(verdict, 'proven');
+    assert.ok(backup.startsWith(`${id}.`), backup);
+    const listed = (await backups()).find((one) => one.backup === backup);
+    assert.deepEqual([listed?.state, listed?.claim?.actor], ['proven', 'anonymous']);
   });
 
   test('bad input starts nothing', async () => {

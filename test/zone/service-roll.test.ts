@@ -4,12 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { readYamlFile } from '../../clients/yaml-file.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { LoadGenerator } from '../../sandbox/load/load.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { good, json, run, until } from '../system/cli.ts';
+import { planToApprove, resultOf, startByHand, temporalWorkflow } from '../system/temporal-cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {
   abortRollAt,
@@ -191,6 +193,25 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     assert.deepEqual(counts.slice(-3), [5, 3, 5], 'a restart adds no revision');
     const unknown = await run('service', 'rollback', ZONE, 'web', '--to', '99', '--yes');
     assert.match(unknown.stderr, /there is no revision 99/);
+  });
+
+  test('"temporal workflow start" rolls the service from a hand-written input, once its plan is approved', async () => {
+    const before = await instances();
+    const id = await startByHand('RollingServiceUpdate', {
+      zone: ZONE,
+      service: 'web',
+      image: 'zonewright.dev/busybox:1',
+      // The sandbox has one container image, so the new version differs in its arguments.
+      services: await readYamlFile(versionFile('v9'), 'the services'),
+      soak: '1s',
+      onFailure: 'roll-back',
+    });
+    assert.ok((await planToApprove(id)).includes(before));
+    await temporalWorkflow('signal', '--workflow-id', id, '--name', 'approve');
+    const result = await resultOf<{ instances: string }>(id);
+    assert.equal(result.instances, await instances());
+    const answer = await fetch(`http://${border.publicIp}/web`, { headers: { host: 'any.example.com' } });
+    assert.match(await answer.text(), /^web v9 /);
   });
 
   test('a stuck roll locks only its own service', async () => {

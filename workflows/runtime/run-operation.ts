@@ -25,6 +25,7 @@ import { createZoneLockClient } from './admission.ts';
 import { approveBeforeLocking, approveInputIfSecondPersonNeeded } from './approval.ts';
 import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
+import { readHandWrittenInput } from './hand-written-input.ts';
 import { Operation } from './operation.ts';
 import { restoreStateAfterContinueAsNew } from './continue-as-new.ts';
 
@@ -37,7 +38,9 @@ export async function runOperation<S extends InputSchema, R>(
   raw: unknown,
   body: (operation: Operation, input: z.output<S>) => Promise<R>,
 ): Promise<R> {
-  const input = parseInput(row, raw);
+  const handWritten = readHandWrittenInput(raw, (full) => parseInput(row, full));
+  // A hand-written input is incomplete until `handWritten.plan` has returned.
+  const input = (handWritten?.input as z.output<S> | undefined) ?? parseInput(row, raw);
   const status = new OperationStatus(input);
   const root = new CancellationScope();
   const operation: Operation = new Operation(row, input, status, () => admission.fence);
@@ -56,9 +59,12 @@ export async function runOperation<S extends InputSchema, R>(
         if (input.earlier) await restoreStateAfterContinueAsNew(operation, admission, input.earlier);
         else {
           await operation.authorization.verifyStarter(raw as object);
+          if (handWritten) await handWritten.plan(operation);
           operation.authorization.assertStartPermitted();
           await approveInputIfSecondPersonNeeded(operation);
-          await approveBeforeLocking(operation, () => body(operation, input));
+          if (handWritten?.already !== undefined) return handWritten.already as R;
+          if (handWritten) await handWritten.approveAndUpload(operation);
+          else await approveBeforeLocking(operation, () => body(operation, input));
           await admission.admit();
         }
         return body(operation, input);

@@ -180,6 +180,7 @@ export class OperationStatus {
   #paused: Explanation['paused'];
   #question: OperationQuestion | undefined;
   #questions = 0;
+  #plan: string | undefined;
   #noReturn: string | undefined;
   #actors: OperationActors = {};
   #isStale = false;
@@ -248,6 +249,11 @@ export class OperationStatus {
     this.#publish();
   }
 
+  /** Sets the text of the plan that the next question asks to approve. */
+  showPlan(plan: string | undefined): void {
+    this.#plan = plan;
+  }
+
   /** Closes a question, whether or not it was answered. */
   close(question: OperationQuestion): void {
     if (this.#question === question) this.#question = undefined;
@@ -311,6 +317,7 @@ export class OperationStatus {
       headline: headlineOf(snapshot),
       waits,
       ...(question ? { question } : {}),
+      ...(question && this.#plan !== undefined ? { plan: this.#plan } : {}),
       ...(paused ? { paused } : {}),
       ...(noReturn === undefined ? {} : { noReturn }),
       youCan: availableControls(snapshot),

@@ -11,6 +11,7 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
+import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
 import { extractInlineServicesSpec } from '../../domain/operations/deprecated-inputs.ts';
 import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
@@ -82,6 +83,8 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
 
 /** Saves services given inline to the zone store, where the planner reads them. This needs no approval: no zone changes. */
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
+  // The services of a hand-written input have been uploaded already.
+  if (isHandWrittenInput('ApplyServices', raw)) return;
   const inline = extractInlineServicesSpec(raw);
   if (inline === undefined) return;
   const options = { ...SHORT_ACTIVITY_OPTIONS, summary: 'storing the services given in the input' };
