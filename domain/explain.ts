@@ -13,6 +13,8 @@ export interface OperationWait {
   readonly then?: string;
   /** DNS records that the user must add before the deadline. */
   readonly toAdd?: readonly DnsRecord[];
+  /** The id of the child operation that is awaited. */
+  readonly child?: string;
 }
 
 /** A question from an operation to the user. */
@@ -126,7 +128,8 @@ export const formatPausedBy = (paused: NonNullable<Explanation['paused']>): stri
   formatUserIdentity(pausedByUser(paused));
 
 /**
- * The explanation as Markdown, for the Temporal UI's details.
+ * The explanation as Markdown. An operation rewrites its memo when this text changes, so adding or removing a field here
+ * breaks the replay of recorded histories. Add to `currentDetailsMarkdown` instead.
  *
  * @param escape applied to all text that a user or another program may have written
  */

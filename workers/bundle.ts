@@ -9,6 +9,7 @@ import { withPortableModuleNames } from './module-names.ts';
 
 /** Path of the workflow interceptor that every bundle needs. Without it, a query can leave an operation stuck for good. */
 export const QUERY_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/query-guard.ts');
+export const SIGNAL_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/signal-guard.ts');
 const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
@@ -53,7 +54,7 @@ async function build(interceptors: readonly string[]): Promise<string> {
   const { bundleWorkflowCode } = await import('@temporalio/worker');
   const { code } = await bundleWorkflowCode({
     workflowsPath: modulePath('workflows/index.ts'),
-    workflowInterceptorModules: [QUERY_GUARD_INTERCEPTOR_PATH, TRACING, ...interceptors.map(modulePath)],
+    workflowInterceptorModules: [QUERY_GUARD_INTERCEPTOR_PATH, SIGNAL_GUARD_INTERCEPTOR_PATH, TRACING, ...interceptors.map(modulePath)],
     webpackConfigHook: withPortableModuleNames,
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });

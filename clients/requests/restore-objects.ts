@@ -14,12 +14,11 @@ import {
   type RestoreObjectsResult,
 } from '../../domain/objects/summary.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
-import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { chooseBackup, listZoneBackups } from '../etcd/backups.ts';
 import { formatDuration } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { deleteQueryWorkflow, queryClusterResources } from '../zones/inspect.ts';
+import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -91,18 +90,12 @@ export async function queryObjectRestorePlan(client: Client, request: Request): 
       EXIT.failed,
       `Cannot restore objects into zone "${zone}": its Temporal worker or its API server is not responding`,
     );
-  const workflowId = `look-${zone}-${crypto.randomUUID()}`;
-  const handle = await client.workflow.start('PlanObjectRestore', {
-    taskQueue: TASK_QUEUES.workflows,
-    workflowId,
-    workflowExecutionTimeout: 6 * HOUR,
-    args: [request],
-  });
+  const handle = await startQueryWorkflow(client, 'PlanObjectRestore', request, 6 * HOUR);
   const outcome = await (handle.result() as Promise<ObjectRestorePlan>).catch((error: unknown) => {
     if (!(error instanceof WorkflowFailedError)) throw error;
     return new ClientError(EXIT.refused, reasonOf(error.cause));
   });
-  await deleteQueryWorkflow(client, workflowId);
+  await deleteQueryWorkflow(client, handle.workflowId);
   if (outcome instanceof ClientError) throw outcome;
   return outcome;
 }

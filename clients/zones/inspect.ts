@@ -4,7 +4,9 @@ import {
   ApplicationFailure,
   TimeoutFailure,
   WorkflowFailedError,
+  isGrpcServiceError,
   type Client,
+  type WorkflowHandle,
 } from '@temporalio/client';
 import { MINUTE } from '../../domain/durations.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
@@ -107,12 +109,7 @@ export async function runQueryWorkflow<T>(
   input: Readonly<Record<string, unknown>> & { readonly zone: string },
   timeoutMs = QUERY_TIMEOUT_MS,
 ): Promise<T | undefined> {
-  const handle = await client.workflow.start(type, {
-    taskQueue: TASK_QUEUES.workflows,
-    workflowId: `look-${input.zone}-${crypto.randomUUID()}`,
-    workflowExecutionTimeout: timeoutMs,
-    args: [input],
-  });
+  const handle = await startQueryWorkflow(client, type, input, timeoutMs);
   const pickupTimeout = AbortSignal.timeout(TASK_PICKUP_MS);
   try {
     return await client
@@ -132,8 +129,35 @@ export async function runQueryWorkflow<T>(
   }
 }
 
+/** Temporal lists a workflow that has this search attribute only if the list filter names the attribute. */
+const UNLISTED = { TemporalNamespaceDivision: ['zonewright-query'] };
+const INVALID_ARGUMENT = 3;
+
+/** Starts a query workflow that Temporal's default workflow list does not show. */
+export async function startQueryWorkflow(
+  client: Client,
+  type: string,
+  input: { readonly zone: string },
+  timeoutMs: number,
+): Promise<WorkflowHandle> {
+  const options = {
+    taskQueue: TASK_QUEUES.workflows,
+    workflowId: `look-${input.zone}-${crypto.randomUUID()}`,
+    workflowExecutionTimeout: timeoutMs,
+    args: [input],
+  };
+  try {
+    return await client.workflow.start(type, { ...options, searchAttributes: UNLISTED });
+  } catch (error) {
+    // A server might reserve the attribute for itself. The query is then listed until it is deleted.
+    const cause = error instanceof Error ? error.cause : undefined;
+    if (!isGrpcServiceError(cause) || Number(cause.code) !== INVALID_ARGUMENT) throw error;
+    return client.workflow.start(type, options);
+  }
+}
+
 /**
- * Deletes a query workflow, terminating it if it is still running, so that queries do not clutter the workflow list.
+ * Deletes a query workflow, terminating it if it is still running, so that its history is not kept.
  * Queries are workflows because that is the simplest way to reach a zone's Temporal worker, and the only way while the
  * zone's lock manager is busy or absent.
  */

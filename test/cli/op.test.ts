@@ -199,7 +199,7 @@ test('a zone query that no worker picks up fails with the name of the task queue
   await assert.rejects(queryServiceDiscoveryState(toys.client, 'zone03'), {
     message: 'No Temporal worker is polling task queue "zonewright"',
   });
-  const left = () => toys.client.workflow.count("WorkflowType = 'LookAtDiscovery'");
+  const left = () => toys.client.workflow.count("TemporalNamespaceDivision = 'zonewright-query'");
   await eventually(left, ({ count }) => count === 0);
 });
 

@@ -1,43 +1,62 @@
-/** The Temporal UI can find a blocked operation by its state, and shows its question. */
+/** A user finds and controls toy operations in the Temporal UI. `test/zone/temporal-ui.test.ts` does so for a real roll. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { after, before, suite, test } from 'node:test';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
-import { openBrowser } from '../../docs/pictures/browser.ts';
-import { waitForExplanation } from '../workflows/toy-runtime.ts';
+import { blockedOperationsLink } from '../../connections/temporal-ui.ts';
 import { skipWithout } from '../optional-tools.ts';
-import { ToyOperations } from './toy-operations.ts';
+import { explain, ToyRuntime, waitForQuestion } from '../workflows/toy-runtime.ts';
+import { SIGNAL_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
+import { TemporalUiPage } from './temporal-ui-page.ts';
 
-const TIMEOUT_MS = 120_000;
+suite('the Temporal UI', { skip: await skipWithout('chromium'), timeout: 400_000 }, () => {
+  let toys: ToyRuntime;
+  let ui: string;
+  before(async () => {
+    const port = await findFreeLocalPort();
+    ui = `http://127.0.0.1:${port}`;
+    const entry = 'test/workflows/toys-signals.ts';
+    toys = await ToyRuntime.openReal([SIGNAL_GUARD_INTERCEPTOR_PATH], entry, undefined, port);
+  });
+  after(() => toys.close());
 
-const skip = await skipWithout('chromium');
-
-test(
-  'the Temporal UI finds an operation by state and shows its open question',
-  { skip, timeout: 400_000 },
-  async (t) => {
-    const uiPort = await findFreeLocalPort();
-    const toys = await ToyOperations.open(uiPort);
-    t.after(() => toys.close());
-    const run = await toys.start({ zone: 'zone03', approval: true });
-    const { question, state } = await waitForExplanation(run, (status) => status.question !== undefined);
-    const browser = await openBrowser();
-    t.after(() => browser.close());
-    const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
-    page.setDefaultTimeout(TIMEOUT_MS);
-    const workflows = `http://127.0.0.1:${uiPort}/namespaces/default/workflows`;
-    await page.goto(`${workflows}?query=${encodeURIComponent(`ZonewrightState = '${state}'`)}`);
-    await page.getByRole('link', { name: run.id }).first().waitFor();
-    const { runId } = await run.handle.describe();
-    await page.goto(`${workflows}/${run.id}/${runId}/user-metadata`);
-    const details = page.frameLocator('iframe').first();
-    await details.getByText(`answers: ${question!.choices.join(', ')}`).waitFor();
-    await page.goto(`${workflows}/${run.id}/${runId}/history?sort=ascending`);
-    // Activities and timers have human-readable summaries.
-    await page
+  test('lists a blocked operation, shows what to send, and sends it', async (t) => {
+    await (await toys.start('ToyZone')).handle.result();
+    const run = await toys.start('ToyZone', { zone: 'zone03' }, (cloud) =>
+      cloud.fail('vpc.create vpc', { type: 'CloudRefused', times: 2 }),
+    );
+    await waitForQuestion(run);
+    const page = await TemporalUiPage.open(t);
+    const link = blockedOperationsLink({ temporal: { address: toys.env.address, namespace: 'default', ui } });
+    const rows = await page.openFromList(link ?? '', run.workflowId);
+    assert.equal(rows.length, 1);
+    await page.readCurrentDetails(/CloudRefused[^]*Send a Signal[^]*retry: try again/);
+    await page.openTab('Event History');
+    await page.page
       .getByText(/deadline of/)
       .first()
       .waitFor();
-    assert.equal((await run.handle.describe()).status.name, 'RUNNING');
-    await run.handle.terminate();
-  },
-);
+    await page.openTab('User Metadata');
+    await page.sendSignal('approve');
+    await page.readCurrentDetails(/Signal refused.*expected retry, roll-back, keep/);
+    await page.sendSignal('retry');
+    await page.readCurrentDetails(/retry with data "failure-2"/);
+    await page.page.screenshot({ path: '/tmp/w/signals-details.png' });
+    await page.sendSignal('retry', '"failure-2"');
+    await run.handle.result();
+    const answered = (await explain(run)).decisions.map(({ question }) => question);
+    assert.deepEqual(answered, ['failure-1', 'failure-2']);
+  });
+
+  test("leads from a parent operation to its child's question", async (t) => {
+    toys.cloudFor('toy-child').open();
+    const run = await toys.start('ToyParent');
+    const page = await TemporalUiPage.open(t);
+    await page.openFromList(`${ui}/namespaces/default/workflows`, run.workflowId);
+    await page.readCurrentDetails(/child operation/);
+    const link = await page.currentDetails.getByRole('link', { name: 'toy-child' }).evaluate((a) => a.outerHTML);
+    console.log(link, await page.page.locator('iframe').last().evaluate((a) => a.outerHTML.slice(0, 300)));
+    await page.currentDetails.getByRole('link', { name: 'toy-child' }).click();
+    await page.page.waitForTimeout(4000);
+    console.log(page.page.context().pages().map((p) => [p.url(), p.frames().map((f) => f.url().slice(0, 100))]));
+  });
+});

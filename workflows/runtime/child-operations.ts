@@ -90,7 +90,7 @@ async function start(
   const { workflowId } = workflowInfo();
   const inherited = { actor, actorName, environment, questionDeadlineMs, onFailure };
   try {
-    return await status.whileWaiting({ what: `${id} to ${what}` }, () =>
+    return await status.whileWaiting({ what: `${id} to ${what}`, child: id }, () =>
       executeChild(type, {
         workflowId: id,
         args: [{ ...inherited, reason: `for ${workflowId}${reason === '' ? '' : `: ${reason}`}`, ...own }],

@@ -9,6 +9,7 @@ import {
   defineSignal,
   defineUpdate,
   patched,
+  setDefaultSignalHandler,
   setHandler,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -25,7 +26,7 @@ import {
 } from '../../domain/operations/control-messages.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
-import { explainQuery, progressQuery } from './messages.ts';
+import { explainQuery, lockReplySignal, progressQuery } from './messages.ts';
 import type { OperationStatus } from './status.ts';
 
 /** The sender of a control, as the operation records it. Every field is copied into the decision. */
@@ -77,12 +78,16 @@ export function installOperationHandlers(
   const controls = createControls(status, abort);
   let signals = 0;
 
-  /** Parses a payload. An answer that names no question is bound to the one that is open now. */
+  /** Parses a payload. An answer that names no question is bound to the one that is open now, and never kept for later. */
   const read = (name: ControlMessageName, payload: unknown): ControlMessage => {
     const message = parseControlMessage(name, payload);
     if ('error' in message) throw refuse(message.error);
-    if (message.control !== 'decide') return message;
-    return { ...message, question: message.question ?? status.question?.id };
+    const { question, idRequiredUntil } = status;
+    if (message.control !== 'decide' || message.question !== undefined || !question) return message;
+    if (idRequiredUntil === undefined) return { ...message, question: question.id };
+    throw refuse(
+      `Cannot decide "${message.choice}": it might be meant for an earlier question; to answer the open one, send its id, "${question.id}"`,
+    );
   };
   const validate = (message: ControlMessage): void => {
     const tooLong = controlLimitError(message);
@@ -122,6 +127,10 @@ export function installOperationHandlers(
       }
     });
   }
+  setDefaultSignalHandler((name) => {
+    // A lock reply that comes before this run has asked for the lock was meant for an earlier run.
+    if (name !== lockReplySignal.name) status.refuseSignal(name, 'There is no signal with this name');
+  });
 }
 
 function createControls(status: OperationStatus, abort: () => void): Record<ControlName, Control> {

@@ -1,5 +1,5 @@
 /** Questions that an operation asks the user, including what to do about a failed step or a failed undo. */
-import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/workflow';
+import { ApplicationFailure, TemporalFailure, condition, isCancellation, patched } from '@temporalio/workflow';
 import { HOUR, MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { OperationQuestion } from '../../domain/explain.ts';
@@ -59,7 +59,9 @@ async function openQuestion(
   const mine: OperationQuestion = { ...question, askedAt: at.toISOString(), deadline };
   const before = status.decisions.length;
   const decision = () => status.decisions.slice(before).find((one) => one.question === mine.id);
+  const isRepeat = status.resemblesEarlierQuestion(mine);
   status.open(mine);
+  if (isRepeat && patched(REPEATED_QUESTION)) requireIdAtFirst(status, mine);
   try {
     await condition(() => decision() !== undefined, deadlineMs, {
       summary: markdownSummary(`deadline of question: ${question.text}`),
@@ -68,6 +70,29 @@ async function openQuestion(
   } finally {
     status.close(mine);
   }
+}
+
+/** Patch id. Older runs start no timer for a repeated question. */
+const REPEATED_QUESTION = 'repeated-question-needs-id';
+
+/** How long a repeated question accepts only answers that name it. A user needs about this long to read and answer it. */
+const ID_REQUIRED_MS = 30_000;
+
+/**
+ * Keeps a late answer, such as a second click on `retry`, from answering this question. It uses a timer and not the clock:
+ * if the worker is down, an early signal is handled late, but still before the timer.
+ */
+function requireIdAtFirst(status: OperationStatus, question: OperationQuestion): void {
+  status.requireQuestionId(new Date(Date.now() + ID_REQUIRED_MS).toISOString());
+  const isClosed = () => status.question !== question;
+  condition(isClosed, ID_REQUIRED_MS, { summary: `answers must name question ${question.id}` }).then(
+    () => {
+      if (!isClosed()) status.requireQuestionId(undefined);
+    },
+    (error: unknown) => {
+      if (!isCancellation(error)) throw error;
+    },
+  );
 }
 
 /** A step whose undo failed, and why. */

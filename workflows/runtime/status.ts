@@ -26,12 +26,13 @@ import {
 import { truncateMiddle } from '../../domain/failures/failure.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
+import { currentDetailsMarkdown } from '../../domain/operations/current-details.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 
 /**
- * Publishes the status where it can be read even if no worker is running: memo, Current Details and search attributes.
+ * Publishes the status where it can be read even if no worker is running: memo and search attributes.
  * Each write adds history events, so only changes are written.
  */
 class StatusPublisher {
@@ -53,7 +54,6 @@ class StatusPublisher {
     const text = operationStatusMarkdown(explanation, String) + JSON.stringify({ verified, approvedBy });
     if (text === this.#text) return;
     this.#text = text;
-    setCurrentDetails(operationStatusMarkdown(explanation));
     upsertMemo({ explain: explanation });
     if (explanation.state === this.#state) return;
     this.#state = explanation.state;
@@ -175,6 +175,9 @@ export class OperationStatus {
   readonly #publisher = new StatusPublisher();
   readonly #decisions: AnsweredQuestion[] = [];
   #refusedSignals: readonly RefusedSignal[] = [];
+  #unsignedControls: readonly string[] | undefined;
+  #idRequiredUntil: string | undefined;
+  readonly #offeredChoices = new Set<string>();
   #phase: OperationPhase = 'running';
   #undoing = '';
   #paused: Explanation['paused'];
@@ -246,6 +249,8 @@ export class OperationStatus {
   /** Shows a question to the user in the operation's status. Only one question can be open at a time. */
   open(question: OperationQuestion): void {
     this.#question = question;
+    this.#idRequiredUntil = undefined;
+    for (const choice of question.choices) this.#offeredChoices.add(choice);
     this.#publish();
   }
 
@@ -273,7 +278,28 @@ export class OperationStatus {
   refuseSignal(signal: string, reason: string): void {
     const refused = { signal: truncate(signal, 60), reason: truncateMiddle(reason, 500), at: now() };
     this.#refusedSignals = [refused, ...this.#refusedSignals].slice(0, MAX_REFUSED_SIGNALS);
-    this.#publish();
+    this.#showDetails();
+  }
+
+  /** Under an approval policy: names the controls and choices that need no proof, for Current Details. */
+  setUnsignedControls(names: readonly string[]): void {
+    this.#unsignedControls = names;
+    this.#showDetails();
+  }
+
+  /** True if an answer that was meant for an earlier question could fit this one. Earlier runs' questions are unknown. */
+  resemblesEarlierQuestion({ choices }: OperationQuestion): boolean {
+    return this.#input.earlier !== undefined || choices.some((choice) => this.#offeredChoices.has(choice));
+  }
+
+  /** Set while the open question accepts only answers that name it: the time at which that ends. */
+  get idRequiredUntil(): string | undefined {
+    return this.#idRequiredUntil;
+  }
+
+  requireQuestionId(until: string | undefined): void {
+    this.#idRequiredUntil = until;
+    this.#showDetails();
   }
 
   /** Id of the next question about a failure. Ids are never reused, so a late answer cannot match a later question. */
@@ -358,10 +384,23 @@ export class OperationStatus {
     this.#isStale = true;
   }
 
+  /** Current Details is the answer to a query: setting it adds nothing to the history. */
+  #showDetails(): void {
+    setCurrentDetails(
+      currentDetailsMarkdown(this.explain(), {
+        namespace: workflowInfo().namespace,
+        refused: this.#refusedSignals,
+        idRequiredUntil: this.#idRequiredUntil,
+        unsigned: this.#unsignedControls,
+      }),
+    );
+  }
+
   /** Publishes the status whenever it changes, but only once per workflow activation, to limit history events. */
   async #publishChanges(): Promise<void> {
     for (;;) {
       this.#publisher.write(this.explain());
+      this.#showDetails();
       this.#isStale = false;
       await condition(() => this.#isStale);
     }

@@ -1,0 +1,67 @@
+/** Uses the Temporal UI in a browser, as docs/stuck-operations.md describes it. */
+import type { TestContext } from 'node:test';
+import type { FrameLocator, Page } from 'playwright-core';
+import { openBrowser } from '../../docs/pictures/browser.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
+
+const TIMEOUT_MS = 25_000;
+
+export class TemporalUiPage {
+  readonly page: Page;
+
+  private constructor(page: Page) {
+    this.page = page;
+  }
+
+  static async open(t: TestContext): Promise<TemporalUiPage> {
+    const browser = await openBrowser();
+    t.after(() => browser.close());
+    const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
+    page.setDefaultTimeout(TIMEOUT_MS);
+    return new TemporalUiPage(page);
+  }
+
+  /** Opens a list of workflows and then the one with this id. Returns the text of each row of the list. */
+  async openFromList(listUrl: string, workflowId: string): Promise<string[]> {
+    await this.page.goto(listUrl);
+    const link = this.page.getByRole('link', { name: workflowId, exact: true }).first();
+    await link.waitFor();
+    const rows = await this.page.getByTestId('workflows-summary-configurable-table-row').allInnerTexts();
+    await link.click();
+    await this.openTab('User Metadata');
+    return rows;
+  }
+
+  async openTab(name: string): Promise<void> {
+    await this.page.getByRole('tab', { name }).click();
+  }
+
+  /** The last Markdown panel of the User Metadata tab. */
+  get currentDetails(): FrameLocator {
+    return this.page.locator('iframe').last().contentFrame();
+  }
+
+  /** Refreshes Current Details until its text matches, and returns the text. */
+  readCurrentDetails(wanted: RegExp): Promise<string> {
+    const refresh = async (): Promise<string> => {
+      await this.page.keyboard.press('r');
+      await this.page.waitForTimeout(1_000);
+      return this.currentDetails.locator('body').innerText();
+    };
+    return eventually(refresh, (text) => wanted.test(text));
+  }
+
+  /** @param data JSON text (default: no data) */
+  async sendSignal(name: string, data?: string): Promise<void> {
+    const { page } = this;
+    await page.getByRole('button', { name: 'More Actions' }).click();
+    await page.getByRole('menuitem', { name: 'Send a Signal' }).click();
+    const dialog = page.getByRole('dialog').filter({ hasText: 'Send a Signal' });
+    await dialog.locator('#signal-select').click();
+    await page.screenshot({ path: '/tmp/w/signals-dialog.png' });
+    await dialog.getByRole('option', { name, exact: true }).click();
+    if (data !== undefined) await dialog.locator('.cm-content').fill(data);
+    await dialog.getByRole('button', { name: 'Submit' }).click();
+    await dialog.waitFor({ state: 'hidden' });
+  }
+}

@@ -1,0 +1,32 @@
+/** Toy operations for the tests of signals. */
+import { defineSignal, condition, setHandler } from '@temporalio/workflow';
+import type { ChildOperation } from '../../domain/operations.ts';
+import { runChildOperation } from '../../workflows/runtime/child-operations.ts';
+import { installOperationHandlers } from '../../workflows/runtime/controls.ts';
+import { runOperation } from '../../workflows/runtime/run-operation.ts';
+import { toyDefinition } from './toys-row.ts';
+
+export { ToySeries, ToyZone } from './toys.ts';
+
+/** Runs a child operation that asks for approval. */
+export function ToyParent(raw: unknown): Promise<unknown> {
+  const child = { type: 'ToyZone', id: 'toy-child', what: 'make a toy', input: { approval: true } };
+  return runOperation(toyDefinition, raw, (operation) =>
+    runChildOperation(operation, child as unknown as ChildOperation),
+  );
+}
+
+/** Asks two questions. The check of the sender `slow` lasts until the signal `finish-check`. */
+export function ToySlowCheck(raw: unknown): Promise<string[]> {
+  return runOperation(toyDefinition, raw, async (operation) => {
+    let isChecked = false;
+    setHandler(defineSignal('finish-check'), () => void (isChecked = true));
+    installOperationHandlers(
+      operation.status,
+      () => undefined,
+      ({ actor }) => (actor === 'slow' ? condition(() => isChecked).then(() => ({ actor })) : undefined),
+    );
+    const ask = (id: string) => operation.ask({ id, text: id, choices: ['retry', 'keep'], default: 'keep' });
+    return [await ask('first'), await ask('second')];
+  });
+}
