@@ -54,7 +54,12 @@ async function build(interceptors: readonly string[]): Promise<string> {
   const { bundleWorkflowCode } = await import('@temporalio/worker');
   const { code } = await bundleWorkflowCode({
     workflowsPath: modulePath('workflows/index.ts'),
-    workflowInterceptorModules: [QUERY_GUARD_INTERCEPTOR_PATH, SIGNAL_GUARD_INTERCEPTOR_PATH, TRACING, ...interceptors.map(modulePath)],
+    workflowInterceptorModules: [
+      QUERY_GUARD_INTERCEPTOR_PATH,
+      SIGNAL_GUARD_INTERCEPTOR_PATH,
+      TRACING,
+      ...interceptors.map(modulePath),
+    ],
     webpackConfigHook: withPortableModuleNames,
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });

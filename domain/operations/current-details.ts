@@ -35,12 +35,12 @@ export function currentDetailsMarkdown(explanation: Explanation, signals: Signal
   const { question: _question, ...status } = explanation;
   return [
     operationStatusMarkdown({ ...status, youCan: [] }),
-    ...childLinks(explanation, signals),
-    ...instructions(explanation, signals),
     ...signals.refused.map(
       ({ signal, reason, at }) =>
         `**Signal refused** at ${timeOf(at)}: ${escapeMarkdown(signal)}. ${escapeMarkdown(reason)}`,
     ),
+    ...childLinks(explanation, signals),
+    ...instructions(explanation, signals),
   ].join('\n\n');
 }
 
@@ -74,7 +74,10 @@ function instructions({ operation, question, youCan }: Explanation, signals: Sig
   if (list.length > 0)
     lines.push(`Send a signal (${HOW}), with no data unless it is shown:`, list.join('\n'));
   if (commands.length > 0)
-    lines.push('The approval policy needs your identity for these, so use Slack or run:', commands.join('\n'));
+    lines.push(
+      'The approval policy needs your identity for these, so use Slack or run:',
+      commands.join('\n'),
+    );
   if (question === undefined) return lines;
   if (idRequiredUntil !== undefined)
     lines.push(

@@ -40,7 +40,6 @@ suite('the Temporal UI', { skip: await skipWithout('chromium'), timeout: 400_000
     await page.readCurrentDetails(/Signal refused.*expected retry, roll-back, keep/);
     await page.sendSignal('retry');
     await page.readCurrentDetails(/retry with data "failure-2"/);
-    await page.page.screenshot({ path: '/tmp/w/signals-details.png' });
     await page.sendSignal('retry', '"failure-2"');
     await run.handle.result();
     const answered = (await explain(run)).decisions.map(({ question }) => question);
@@ -53,10 +52,9 @@ suite('the Temporal UI', { skip: await skipWithout('chromium'), timeout: 400_000
     const page = await TemporalUiPage.open(t);
     await page.openFromList(`${ui}/namespaces/default/workflows`, run.workflowId);
     await page.readCurrentDetails(/child operation/);
-    const link = await page.currentDetails.getByRole('link', { name: 'toy-child' }).evaluate((a) => a.outerHTML);
-    console.log(link, await page.page.locator('iframe').last().evaluate((a) => a.outerHTML.slice(0, 300)));
-    await page.currentDetails.getByRole('link', { name: 'toy-child' }).click();
-    await page.page.waitForTimeout(4000);
-    console.log(page.page.context().pages().map((p) => [p.url(), p.frames().map((f) => f.url().slice(0, 100))]));
+    const child = await page.followLinkInDetails('toy-child');
+    await child.readCurrentDetails(/Make the toy zone\?/);
+    await child.sendSignal('approve');
+    await run.handle.result();
   });
 });

@@ -41,6 +41,7 @@ export const GATE_FILES = {
     'test/cli/op.test.ts': 0.8,
     'test/cli/schedules.test.ts': 0.3,
     'test/cli/restore-objects.test.ts': 1.5,
+    'test/cli/temporal-ui.test.ts': 0.8,
     'test/cli/zone-show.test.ts': 0.8,
     'test/decisions/bounded.test.ts': 0.8,
     'test/decisions/encrypt-secrets.test.ts': 0.5,
@@ -68,6 +69,7 @@ export const GATE_FILES = {
     'test/workflows/hand-written-input.test.ts': 0.2,
     'test/workflows/temporal-loss.test.ts': 0.8,
     'test/workflows/operation-server.test.ts': 0.8,
+    'test/workflows/operation-signals.test.ts': 1,
     'test/workflows/operation-waits.test.ts': 0.8,
   },
   // In this order: story expects a new sandbox, and bakes the image that the others use.
@@ -92,6 +94,7 @@ export const GATE_FILES = {
     'test/zone/values.test.ts': 1.5,
     'test/zone/health.test.ts': 1,
     'test/zone/service-roll.test.ts': 2,
+    'test/zone/temporal-ui.test.ts': 1.5,
     'test/zone/zero-loss.test.ts': 2,
     'test/zone/nodes.test.ts': 4,
     'test/zone/directors.test.ts': 4.5,

@@ -48,7 +48,8 @@ export function createZoneLockClient(operation: Operation): ZoneLockClient {
   let by: LockBlocker | undefined;
   let fence: Fence | undefined;
   setHandler(lockReplySignal, (answer) => {
-    if (answer.operation !== operation.id) return; // meant for an earlier operation with this workflow id
+    // Meant for an earlier operation with this workflow id, or sent by a user: the Temporal UI offers this signal too.
+    if (answer?.operation !== operation.id) return;
     if (answer.kind === 'in line') by = answer.by;
     else end ??= answer;
   });

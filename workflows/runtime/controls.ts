@@ -26,7 +26,7 @@ import {
 } from '../../domain/operations/control-messages.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
-import { explainQuery, lockReplySignal, progressQuery } from './messages.ts';
+import { explainQuery, progressQuery } from './messages.ts';
 import type { OperationStatus } from './status.ts';
 
 /** The sender of a control, as the operation records it. Every field is copied into the decision. */
@@ -127,10 +127,7 @@ export function installOperationHandlers(
       }
     });
   }
-  setDefaultSignalHandler((name) => {
-    // A lock reply that comes before this run has asked for the lock was meant for an earlier run.
-    if (name !== lockReplySignal.name) status.refuseSignal(name, 'There is no signal with this name');
-  });
+  setDefaultSignalHandler((name) => status.refuseSignal(name, 'There is no signal with this name'));
 }
 
 function createControls(status: OperationStatus, abort: () => void): Record<ControlName, Control> {

@@ -16,4 +16,4 @@ export const progressQuery = defineQuery<OperationProgress>('progress');
 export const lockRequestSignal = defineSignal<[LockRequest]>(LOCK_MANAGER_MESSAGES.ask);
 export const lockReleaseSignal = defineSignal<[LockReleaseRequest]>(LOCK_MANAGER_MESSAGES.release);
 export const lockQueuePositionQuery = defineQuery<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing);
-export const lockReplySignal = defineSignal<[LockReply]>(LOCK_MANAGER_MESSAGES.answer);
+export const lockReplySignal = defineSignal<[LockReply | undefined]>(LOCK_MANAGER_MESSAGES.answer);

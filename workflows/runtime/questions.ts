@@ -1,5 +1,11 @@
 /** Questions that an operation asks the user, including what to do about a failed step or a failed undo. */
-import { ApplicationFailure, TemporalFailure, condition, isCancellation, patched } from '@temporalio/workflow';
+import {
+  ApplicationFailure,
+  TemporalFailure,
+  condition,
+  isCancellation,
+  patched,
+} from '@temporalio/workflow';
 import { HOUR, MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { OperationQuestion } from '../../domain/explain.ts';

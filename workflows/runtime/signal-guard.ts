@@ -3,20 +3,22 @@
  * get a reserved name. The signal stays in the history, so the operation would be stuck for good. This interceptor turns
  * both into signals that the operation refuses.
  */
-import { defaultPayloadConverter, type Payload, type WorkflowInterceptorsFactory } from '@temporalio/workflow';
-import { LOCK_MANAGER_MESSAGES } from '../../domain/lock/messages.ts';
+import {
+  defaultPayloadConverter,
+  type Payload,
+  type WorkflowInterceptorsFactory,
+} from '@temporalio/workflow';
 
 const RESERVED_PREFIX = /^__(?=temporal_)/;
-const LOCK_SIGNALS: readonly string[] = Object.values(LOCK_MANAGER_MESSAGES);
 
 export const interceptors: WorkflowInterceptorsFactory = () => ({
   internals: [
     {
       activate(input, next) {
         for (const { signalWorkflow: signal } of input.activation.jobs ?? []) {
-          if (!signal?.signalName || LOCK_SIGNALS.includes(signal.signalName)) continue;
+          if (!signal?.signalName) continue;
           signal.signalName = signal.signalName.replace(RESERVED_PREFIX, '');
-          // No control accepts a boolean.
+          // No signal accepts a boolean.
           if (signal.input?.some(isUnreadable)) signal.input = [defaultPayloadConverter.toPayload(false)];
         }
         next(input);

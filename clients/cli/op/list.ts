@@ -3,6 +3,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
+import { blockedOperationsLink } from '../../../connections/temporal-ui.ts';
 import { OPEN_STATES, OUTCOMES } from '../../../domain/operations/states.ts';
 import { TASK_QUEUES } from '../../../domain/queues.ts';
 import { printableJson } from '../../../domain/text/printable.ts';
@@ -119,6 +120,9 @@ async function list(
   const known = await listOperations(session.client, filter);
   await warnOfUnservedVersions(session, output);
   const { all, state, outcome, since, until, limit } = filter;
+  const link = blockedOperationsLink(session.context);
+  if (link !== undefined && (state === 'blocked' || known.some((one) => one.state === 'blocked')))
+    output.progress(`Blocked operations in the Temporal UI: ${link}`);
   const isPast = all === true || outcome !== undefined || since !== undefined || until !== undefined;
   if (!isPast || state !== undefined) return known;
   const { listArchivedOperations } = await import('../../operations/history.ts');
