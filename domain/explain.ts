@@ -160,7 +160,6 @@ export function operationStatusMarkdown(
     lines.push(`- cannot be aborted any more: ${escape(explanation.noReturn)}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
   // An indented code block needs no escaping, and no text can end it early.
-  if (explanation.plan !== undefined) lines.push('**Plan**', explanation.plan.replaceAll(/^/gm, '    '));
   // Markdown joins lines unless a blank line separates them.
   return lines.join('\n\n');
 }

@@ -180,6 +180,7 @@ export class Authorization {
     this.#policy = policy ?? null;
     if (!policy) return;
     upsertMemo({ [WANTS_PROOFS_MEMO]: true });
+    this.#status.setUnsignedControls(policy.unsigned);
   }
 
   async #checkControl(message: ControlMessage, messageId: string): Promise<ControlSender> {
