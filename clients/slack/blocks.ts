@@ -1,4 +1,4 @@
-/** Renders an operation's Slack message: its state, waits, open question, steps and buttons. */
+/** Renders operations for Slack: an operation's state, waits, open question, steps and buttons, and a list of them. */
 
 import {
   pausedByUser,
@@ -8,11 +8,13 @@ import {
   type ActivityRetry,
   type OperationWait,
 } from '../../domain/explain.ts';
-import type { OperationState } from '../../domain/operations/states.ts';
+import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
+import type { OperationSummary } from '../operations/operations.ts';
 import { isRetryCausedByError } from '../operations/retries.ts';
 import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';
+import type { SlackMessage } from './channel.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwnTextObject } from '../mrkdwn.ts';
 import { codeBlock, truncateEscaped, slackDate, formatUserMention, sectionBlock } from './text.ts';
@@ -39,42 +41,89 @@ const STATE_EMOJI: Readonly<Record<OperationState, string>> = {
 };
 
 const MAX_STEP_LINES = 18;
+const MAX_STEP_WIDTH = 140;
+const MAX_DECISIONS = 10;
+const MAX_LISTED = 40;
+/** Slack refuses a channel message whose blocks take more than about 13,000 characters in all. */
+const MAX_BLOCKS_JSON = 12_000;
 
 /** Returns the notification text and the blocks. The output depends only on the view, not on the current time. */
-export function renderOperationMessage(view: OperationView): {
-  readonly text: string;
-  readonly blocks: object[];
-} {
+export function renderOperationMessage(view: OperationView): SlackMessage {
   const { explanation, progress, endedAt } = view;
-  const { operation, type, zone, state, headline, waits, retries = [], question, paused } = explanation;
-  const title = `${STATE_EMOJI[state]} *${type}* ${inlineCode(operation)}${zone === undefined ? '' : ` in *${escapeMrkdwn(zone)}*`}: *${state}*`;
-  const ended = endedAt !== undefined;
-  const buttons = ended ? [] : operationButtons(view.operation, explanation);
-  const statusLines = [
-    ...(waits.length === 0 && question === undefined && headline !== state ? [escapeMrkdwn(headline)] : []),
-    ...waits.map(waitText),
-    ...retries.filter(isRetryCausedByError).map(retryText),
-    ...(paused
-      ? [
-          `paused by ${formatUserMention(pausedByUser(paused))}, ${slackDate(paused.since)}${reasonSuffix(paused.reason)}`,
-        ]
-      : []),
-    ...(question ? [questionText(question)] : []),
+  const { operation, type, state, headline, question } = explanation;
+  const buttons =
+    endedAt !== undefined || hasEnded(state) ? [] : operationButtons(view.operation, explanation);
+  const status = linesBlock(statusLines(explanation));
+  const steps = stepsBlock(progress);
+  const footer = [{ type: 'context', elements: [mrkdwnTextObject(footerText(view))] }];
+  const parts = [
+    [sectionBlock(titleText(explanation))],
+    status,
+    question ? [sectionBlock(questionText(question))] : [],
+    steps,
+    buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }],
+    footer,
   ];
-  return {
-    text: truncateEscaped(
-      escapeMrkdwn(`${type} ${operation}: ${state}${headline === state ? '' : `, ${headline}`}`),
-      1_000,
-    ),
-    blocks: [
-      sectionBlock(title),
-      ...(statusLines.length === 0 ? [] : [sectionBlock(statusLines.join('\n'))]),
-      ...stepsBlock(progress),
-      ...(buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }]),
-      { type: 'context', elements: [mrkdwnTextObject(footerText(view))] },
-    ],
-  };
+  // A message that is too large loses its least important parts, and never its question or buttons.
+  for (const part of [steps, status, footer])
+    if (JSON.stringify(parts).length > MAX_BLOCKS_JSON) part.length = 0;
+  const summary = `${type} ${operation}: ${state}${headline === state ? '' : `, ${headline}`}`;
+  return { text: shortText(summary, 1_000), blocks: parts.flat() };
 }
+
+/** The answer to `/zonewright explain`. @param unpolled task queues that the operation waits on and no worker polls */
+export function renderExplanation(view: OperationView, unpolled: readonly string[]): SlackMessage {
+  const { text, blocks } = renderOperationMessage(view);
+  const { decisions } = view.explanation;
+  const warnings = unpolled.map(
+    (queue) => `:warning: No Temporal worker polls ${inlineCode(queue)}, so its tasks are stuck.`,
+  );
+  const earlier =
+    decisions.length > MAX_DECISIONS
+      ? [`${decisions.length - MAX_DECISIONS} earlier answers are not shown`]
+      : [];
+  const answers = decisions
+    .slice(-MAX_DECISIONS)
+    .map(
+      ({ question, choice, ...by }) =>
+        `${formatUserMention(by)} answered ${inlineCode(question)} with ${inlineCode(choice)}`,
+    );
+  return { text, blocks: [...blocks, ...linesBlock(warnings), ...linesBlock([...earlier, ...answers])] };
+}
+
+/** The answer to `/zonewright list`. Blocked operations come first. */
+export function renderOperationList(open: readonly OperationSummary[]): SlackMessage {
+  const text = open.length === 0 ? 'No operation is open' : `Open operations: ${open.length}`;
+  const lines = open
+    .toSorted((a, b) => Number(b.state === 'blocked') - Number(a.state === 'blocked'))
+    .slice(0, MAX_LISTED)
+    .map(
+      ({ id, type, state, headline = '' }) =>
+        `*${state}* ${type} ${inlineCode(id)} ${shortText(printable(headline), 300)}`,
+    );
+  const rest = open.length - lines.length;
+  const more = rest === 0 ? [] : [`and ${rest} more; ${inlineCode('zonewright op list')} shows them`];
+  return { text, blocks: [text, ...lines, ...more].map(sectionBlock) };
+}
+
+const shortText = (text: string, maxLength: number): string => truncateEscaped(escapeMrkdwn(text), maxLength);
+
+const linesBlock = (lines: readonly string[]): object[] =>
+  lines.length === 0 ? [] : [sectionBlock(lines.join('\n'))];
+
+const titleText = ({ state, type, operation, zone }: Explanation): string =>
+  `${STATE_EMOJI[state]} *${type}* ${inlineCode(truncate(operation, 300))}${zone === undefined ? '' : ` in *${shortText(zone, 300)}*`}: *${state}*`;
+
+const statusLines = ({ state, headline, waits, retries = [], question, paused }: Explanation): string[] => [
+  ...(waits.length === 0 && question === undefined && headline !== state ? [shortText(headline, 2_000)] : []),
+  ...(paused
+    ? [
+        `paused by ${formatUserMention(pausedByUser(paused))}, ${slackDate(paused.since)}${reasonSuffix(truncate(paused.reason, 500))}`,
+      ]
+    : []),
+  ...waits.map(waitText),
+  ...retries.filter(isRetryCausedByError).map(retryText),
+];
 
 const reasonSuffix = (reason: string): string => (reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`);
 
@@ -92,18 +141,24 @@ const retryText = ({ activity, since, until, error }: ActivityRetry): string => 
 };
 
 const questionText = ({ text, deadline, default: fallback }: OperationQuestion): string =>
-  `:question: *${escapeMrkdwn(text)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;
+  `:question: *${shortText(text, 2_700)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;
 
 /** Renders an operation's steps. Running steps show no duration, because it would change the message on every poll. */
 function stepsBlock(progress: OperationProgress | undefined): object[] {
   if (progress === undefined || progress.steps.length === 0) return [];
-  const lines = drawStepTree(progress.steps, { colors: NO_COLORS, maxLines: MAX_STEP_LINES });
-  return [sectionBlock(codeBlock(lines.map((line) => truncate(line, 140)).join('\n')))];
+  // Shortened first, because measuring the width of long non-ASCII text is slow.
+  const steps = progress.steps.map((step) => ({
+    ...step,
+    summary: step.summary === step.step ? step.summary : truncate(step.summary, MAX_STEP_WIDTH),
+    error: truncate(step.error ?? '', MAX_STEP_WIDTH),
+  }));
+  const lines = drawStepTree(steps, { colors: NO_COLORS, maxLines: MAX_STEP_LINES });
+  return [sectionBlock(codeBlock(lines.map((line) => truncate(line, MAX_STEP_WIDTH)).join('\n')))];
 }
 
 function footerText({ explanation, startedAt, endedAt, link: url }: OperationView): string {
   const parts = [
-    `started by ${formatUserMention(explanation)} ${slackDate(startedAt)}${reasonSuffix(truncate(printable(explanation.reason), 500))}`,
+    `started by ${formatUserMention(explanation)} ${slackDate(startedAt)}${truncateEscaped(reasonSuffix(explanation.reason), 500)}`,
     ...(endedAt === undefined ? [] : [`ended ${slackDate(endedAt)}`]),
     ...(url === undefined ? [] : [slackLink(url, 'Temporal UI')]),
   ];

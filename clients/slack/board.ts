@@ -1,7 +1,9 @@
 /** Maintains one Slack message per operation and keeps it in sync with the operation's status. */
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
+import pMap from 'p-map';
 import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
+import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import { UnknownOperation } from '../operations/describe.ts';
 import {
   explainEndedOperation,
@@ -56,10 +58,15 @@ const MAX_OPERATIONS = 200;
 const STEPS_MS = { working: 4_000, waiting: 30_000 };
 /** Temporal's visibility list can lag, so each poll includes operations that ended up to this long ago. */
 const LAG_MS = 60_000;
+/** Each ended operation takes several seconds to post, so a backlog must not hold up a new question. */
+const ENDED_PER_REFRESH = 3;
+const CONCURRENT_POLLS = 10;
 
 export class OperationBoard {
   readonly #options: OperationBoardOptions;
   readonly #shown = new Map<string, MessageState>();
+  /** Ended operations that turned out to need no message. */
+  #skipped = new Set<string>();
   #posted: Map<string, PostedMessage> | undefined;
   #since: Date | undefined;
 
@@ -72,25 +79,72 @@ export class OperationBoard {
    * poll, which first rereads the messages from Slack.
    */
   async refresh(): Promise<void> {
-    const { temporal, onError } = this.#options;
+    const { temporal } = this.#options;
     const remembered = await this.#postedMessages();
     const began = new Date();
     const since = (this.#since ??= newestMessageTime(remembered) ?? began);
     const listed = await listOperations(temporal, { since, limit: MAX_OPERATIONS });
     const known = new Set(listed.map(({ operation }) => operation));
     const vanished = [...remembered.values()].filter(
-      ({ operation, ended }) => !ended && !known.has(operation),
+      ({ operation, ended }) => !ended && !known.has(operation) && !this.#skipped.has(operation),
     );
-    let failed = 0;
-    for (const tracked of [...listed.toReversed(), ...(await this.#describeUnlisted(vanished))]) {
-      await this.#show(tracked).catch((error: unknown) => {
-        this.#posted = undefined; // the message may have been delivered anyway, so reread the channel
-        if (slackRetryAfterSeconds(error) !== undefined || isAbort(error)) throw error;
-        failed++;
-        onError(`Cannot show "${tracked.id}"`, error);
-      });
+    const wanted = listed.filter(
+      (one) =>
+        !this.#skipped.has(one.operation) && !(remembered.get(one.operation)?.ended ?? isQuietInList(one)),
+    );
+    const all = [...wanted.toReversed(), ...(await this.#describeUnlisted(vanished))];
+    this.#skipped = new Set(
+      [...this.#skipped].filter((operation) => known.has(operation) || remembered.has(operation)),
+    );
+    const isOpenShown = await this.#showOpen(all.filter(({ endedAt }) => endedAt === undefined));
+    const isEndedShown = await this.#showEnded(all.filter(({ endedAt }) => endedAt !== undefined));
+    if (isOpenShown && isEndedShown) this.#since = new Date(began.getTime() - LAG_MS);
+  }
+
+  /** Polls concurrently, since an operation whose worker has died answers only with a timeout. Questions are posted first. */
+  async #showOpen(open: readonly TrackedOperation[]): Promise<boolean> {
+    const polled = await pMap(
+      open.toSorted((a, b) => Number(b.said?.state === 'blocked') - Number(a.said?.state === 'blocked')),
+      async (tracked) => {
+        const status = this.#pollOpen(tracked, this.#stateOf(tracked));
+        await Promise.allSettled([status]);
+        return { tracked, status };
+      },
+      { concurrency: CONCURRENT_POLLS },
+    );
+    let isComplete = true;
+    for (const { tracked, status } of polled)
+      if (!(await this.#tryToShow(tracked, status))) isComplete = false;
+    return isComplete;
+  }
+
+  /** Returns false if some operations are left for the next refresh. */
+  async #showEnded(ended: readonly TrackedOperation[]): Promise<boolean> {
+    let shown = 0;
+    for (const tracked of ended) {
+      if (shown === ENDED_PER_REFRESH) break;
+      if (await this.#tryToShow(tracked, this.#readEnded(tracked))) shown++;
     }
-    if (failed === 0) this.#since = new Date(began.getTime() - LAG_MS);
+    return shown === ended.length;
+  }
+
+  /** Returns false after logging a failure. Throws if Slack's rate limit is reached or the bot is stopping. */
+  async #tryToShow(tracked: TrackedOperation, status: Promise<CurrentStatus | undefined>): Promise<boolean> {
+    try {
+      await this.#show(tracked, await status);
+      return true;
+    } catch (error) {
+      this.#posted = undefined; // the message may have been delivered anyway, so reread the channel
+      if (slackRetryAfterSeconds(error) !== undefined || isAbort(error)) throw error;
+      this.#options.onError(`Cannot show "${tracked.id}"`, error);
+      return false;
+    }
+  }
+
+  #stateOf({ operation }: TrackedOperation): MessageState {
+    const state = this.#shown.get(operation) ?? { polledAt: 0 };
+    this.#shown.set(operation, state);
+    return state;
   }
 
   async #postedMessages(): Promise<Map<string, PostedMessage>> {
@@ -121,17 +175,14 @@ export class OperationBoard {
     );
   }
 
-  async #show(tracked: TrackedOperation): Promise<void> {
+  async #show(tracked: TrackedOperation, status: CurrentStatus | undefined): Promise<void> {
     const message = (await this.#postedMessages()).get(tracked.operation);
-    if (message?.ended === true) return;
-    const shown = this.#shown.get(tracked.operation) ?? { polledAt: 0 };
-    this.#shown.set(tracked.operation, shown);
+    const shown = this.#stateOf(tracked);
     const ended = tracked.endedAt !== undefined;
-    const status = ended
-      ? await this.#readEnded(tracked, message, shown)
-      : await this.#pollOpen(tracked, shown);
-    if (status === undefined || isQuiet(status.explanation, message)) {
-      if (ended) this.#shown.delete(tracked.operation);
+    if (status === undefined || message?.ended === true || isQuiet(status.explanation, message)) {
+      if (!ended) return;
+      this.#shown.delete(tracked.operation);
+      this.#skipped.add(tracked.operation);
       return;
     }
     const { channel, slack, channelId, link } = this.#options;
@@ -180,11 +231,7 @@ export class OperationBoard {
    * Reads the final status of an ended operation without a Temporal query. Its worker version might have no workers
    * left, and a query would then block all message updates until it timed out.
    */
-  async #readEnded(
-    tracked: TrackedOperation,
-    message: PostedMessage | undefined,
-    shown: MessageState,
-  ): Promise<CurrentStatus | undefined> {
+  async #readEnded(tracked: TrackedOperation): Promise<CurrentStatus | undefined> {
     const { temporal, recordedSteps, onError } = this.#options;
     const explanation = await explainEndedOperation(temporal, tracked.id, tracked.runId).catch(
       (error: unknown) => {
@@ -192,7 +239,7 @@ export class OperationBoard {
         throw error;
       },
     );
-    if (explanation === undefined || isQuiet(explanation, message)) return undefined;
+    if (explanation === undefined) return undefined;
     const steps = await recordedSteps(tracked.operation).catch((error: unknown) => {
       onError(`Cannot read the record of "${tracked.operation}"`, error);
       return undefined;
@@ -200,7 +247,7 @@ export class OperationBoard {
     // A terminated operation has no record yet, so keep the steps from the last poll.
     const progress = steps
       ? { state: explanation.state, startedAt: tracked.startedAt, steps }
-      : shown.progress;
+      : this.#stateOf(tracked).progress;
     return { explanation, progress };
   }
 }
@@ -209,7 +256,11 @@ const isAbort = (error: unknown): boolean => error instanceof Error && error.nam
 
 /** Whether to post nothing about an operation. Scheduled ones get a message only if they are blocked or failed. */
 const isQuiet = ({ actor, state }: Explanation, message: PostedMessage | undefined): boolean =>
-  message === undefined && actor.startsWith('schedule:') && state !== 'blocked' && state !== 'failed';
+  message === undefined && isStartedBySchedule(actor) && state !== 'blocked' && state !== 'failed';
+
+/** The same from Temporal's list alone, so that routine scheduled operations cost no further request. */
+const isQuietInList = ({ actor = '', state }: OperationSummary): boolean =>
+  isStartedBySchedule(actor) && ['running', 'waiting', 'undoing', 'done', 'aborted'].includes(state);
 
 /** Returns the time of the bot's newest message. Operations that ended after that time have not been reported. */
 function newestMessageTime(messages: ReadonlyMap<string, PostedMessage>): Date | undefined {

@@ -1,17 +1,9 @@
 /** The Slack bot: handles commands and button clicks, and keeps the operation messages up to date. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  App,
-  HTTPReceiver,
-  LogLevel,
-  SocketModeReceiver,
-  webApi,
-  type Logger,
-  type Receiver,
-} from '@slack/bolt';
+import { App, LogLevel, webApi, type Logger } from '@slack/bolt';
 import { temporalUiLink } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
+import { outboundFetch } from '../../connections/proxy.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { tryReadOperationRecord } from '../operations/history.ts';
 import type { OperationCommand } from '../requests/operation-commands.ts';
@@ -19,9 +11,11 @@ import type { RequestDependencies } from '../requests/sources.ts';
 import { OperationBoard, type OperationBoardOptions } from './board.ts';
 import { SlackChannel, slackRetryAfterSeconds } from './channel.ts';
 import { registerSlackHandlers } from './handlers.ts';
+import { OperationRequests } from './operation-requests.ts';
 import { SlackPermissions } from './permissions.ts';
-import type { SlackTransport, SlackSettings } from './settings.ts';
+import type { SlackSettings } from './settings.ts';
 import { SlackRequestHandler } from './start-requests.ts';
+import { createTransport, type Transport } from './transport.ts';
 
 export interface BotOptions {
   readonly session: TemporalSession;
@@ -44,7 +38,8 @@ export interface BotOptions {
 const POLL_MS = 2_000;
 /** The health check fails if the messages have not been refreshed for this long. */
 const STALE_MS = 120_000;
-export const SLACK_EVENTS_PATH = '/slack/events';
+/** Timeout for one call to Slack's API. Slack's client has none by default. */
+const API_TIMEOUT_MS = 30_000;
 
 const stepsInStore =
   (session: TemporalSession): OperationBoardOptions['recordedSteps'] =>
@@ -57,6 +52,7 @@ const stepsInStore =
 export class SlackBot {
   readonly #options: BotOptions;
   readonly #app: App;
+  readonly #transport: Transport;
   readonly #stop = new AbortController();
   #polling: Promise<void> = Promise.resolve();
   #refreshedAt = Date.now();
@@ -68,62 +64,69 @@ export class SlackBot {
       fetch: outboundFetch,
       ...(apiUrl === undefined ? {} : { slackApiUrl: apiUrl }),
       logger: slackLogger(log),
+      timeout: API_TIMEOUT_MS,
+      // No call is retried here: a repeated update could be stale, and a trigger id expires after 3 seconds.
+      rejectRateLimitedCalls: true,
+      retryConfig: { retries: 0 },
     };
-    const receiver = receiverOf(settings.delivery, log, () => Date.now() - this.#refreshedAt < STALE_MS);
+    this.#transport = createTransport(settings.delivery, {
+      clientOptions,
+      logger: slackLogger(log),
+      isHealthy: () => Date.now() - this.#refreshedAt < STALE_MS,
+    });
     this.#options = options;
     this.#app = new App({
       token,
-      receiver,
+      receiver: this.#transport.receiver,
       clientOptions,
       logger: slackLogger(log),
       deferInitialization: true,
     });
-    const permissions = new SlackPermissions(policy, this.#app.client);
+    const permissions = new SlackPermissions(policy, this.#app.client, log);
     const requests = new SlackRequestHandler(session, permissions, policy, options.commands, options.tool);
-    registerSlackHandlers(this.#app, requests, policy.channel);
+    const operations = new OperationRequests(session, permissions, (run) => this.#link(run));
+    registerSlackHandlers(this.#app, requests, operations, policy.channel);
     this.#app.error((error) => Promise.resolve(log(`error: ${error.message}`)));
   }
 
   /**
    * Resolves once the bot is listening and has verified its access to the channel.
    *
-   * @returns the port it listens on; 0 in socket mode
+   * @returns the port it listens on; 0 in socket mode without a health check
    * @throws {ClientError} if Slack rejects the token or the bot cannot access the channel
    */
   async start(): Promise<number> {
     const { settings, session, log, spaceMs, stepsMs } = this.#options;
-    const { botToken, apiUrl, policy, delivery } = settings;
-    const slack = new webApi.WebClient(botToken, {
-      ...(apiUrl === undefined ? {} : { slackApiUrl: apiUrl }),
-      fetch: outboundFetch,
-      rejectRateLimitedCalls: true,
-      retryConfig: { retries: 0 },
-      logger: slackLogger(log),
-    });
+    const { policy } = settings;
+    const slack = this.#app.client;
     const botId = await verifyChannelAccess(slack, policy.channel);
     await this.#app.init();
-    const server = await (delivery.kind === 'http' ? this.#app.start(delivery.port) : this.#app.start());
+    const port = await this.#transport.start();
     const board = new OperationBoard({
       temporal: session.client,
       slack,
       channelId: policy.channel,
       botId,
       channel: new SlackChannel(slack, policy.channel, this.#stop.signal, spaceMs),
-      link: (run) => temporalUiLink(session.context, run, policy.temporalUi),
+      link: (run) => this.#link(run),
       recordedSteps: this.#options.recordedSteps ?? stepsInStore(session),
       onError: (what, error) =>
         log(`error: ${what}: ${error instanceof Error ? error.message : String(error)}`),
       ...(stepsMs === undefined ? {} : { stepsMs }),
     });
     this.#polling = this.#poll(board);
-    const address = server && 'address' in server ? server.address() : null;
-    return typeof address === 'object' && address !== null ? address.port : 0;
+    return port;
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
     await this.#polling;
-    await this.#app.stop();
+    await this.#transport.stop();
+  }
+
+  #link(run: Parameters<OperationBoardOptions['link']>[0]): string | undefined {
+    const { session, settings } = this.#options;
+    return temporalUiLink(session.context, run, settings.policy.temporalUi);
   }
 
   async #poll(board: OperationBoard): Promise<void> {
@@ -146,27 +149,6 @@ export class SlackBot {
       await sleep(delayMs, undefined, { signal }).catch(() => undefined);
     }
   }
-}
-
-function receiverOf(delivery: SlackTransport, log: BotOptions['log'], isHealthy: () => boolean): Receiver {
-  const logger = slackLogger(log);
-  if (delivery.kind === 'socket') {
-    const dispatcher = proxyDispatcher();
-    return new SocketModeReceiver({ appToken: delivery.appToken, logger, ...(dispatcher && { dispatcher }) });
-  }
-  return new HTTPReceiver({
-    signingSecret: delivery.signingSecret,
-    endpoints: SLACK_EVENTS_PATH,
-    logger,
-    logLevel: LogLevel.WARN,
-    customRoutes: [
-      {
-        path: '/healthz',
-        method: 'GET',
-        handler: (_, response) => void response.writeHead(isHealthy() ? 200 : 503).end(),
-      },
-    ],
-  });
 }
 
 /** Verifies that the channel is readable, and returns the bot's id. */

@@ -3,8 +3,9 @@ import { withTemporal } from '../../connections/session.ts';
 import type { OperationCommand } from '../requests/operation-commands.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
-import { SlackBot, SLACK_EVENTS_PATH } from './bot.ts';
+import { SlackBot } from './bot.ts';
 import { slackSettings } from './settings.ts';
+import { SLACK_EVENTS_PATH } from './transport.ts';
 
 /**
  * Runs the Slack bot, and returns after SIGTERM or SIGINT.
@@ -20,8 +21,11 @@ export async function serveSlack(
   await withTemporal(async (session) => {
     const bot = new SlackBot({ session, settings, log, tool, commands });
     const port = await bot.start();
+    const health = port === 0 ? '' : `, with /healthz on port ${port}`;
     const how =
-      settings.delivery.kind === 'socket' ? 'in socket mode' : `on port ${port}, path ${SLACK_EVENTS_PATH}`;
+      settings.delivery.kind === 'socket'
+        ? `in socket mode${health}`
+        : `on port ${port}, path ${SLACK_EVENTS_PATH}`;
     log(`the Slack bot is listening ${how}; Temporal namespace "${session.context.temporal.namespace}"`);
     await waitForShutdownSignal();
     await bot.stop();

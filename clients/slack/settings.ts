@@ -7,13 +7,14 @@ import type { SlackPolicy } from './policy.ts';
 /** How events reach the bot: signed HTTP requests from Slack, or a Socket Mode connection. */
 export type SlackTransport =
   | { readonly kind: 'http'; readonly port: number; readonly signingSecret: string }
-  | { readonly kind: 'socket'; readonly appToken: string };
+  // In Socket Mode the port serves only the health check.
+  | { readonly kind: 'socket'; readonly port?: number; readonly appToken: string };
 
 export interface SlackSettings {
   readonly botToken: string;
   readonly delivery: SlackTransport;
   readonly policy: SlackPolicy;
-  /** Overrides the base URL of the Slack Web API. Must end with a slash. */
+  /** Overrides the base URL of the Slack Web API. */
   readonly apiUrl?: string;
 }
 
@@ -30,6 +31,11 @@ export function slackSettings(env: ProcessEnvironment = process.env): SlackSetti
   if (!policyFile)
     throw missing('ZONEWRIGHT_SLACK_POLICY', 'the path of the policy file (see docs/slack.md)');
   const apiUrl = env['SLACK_API_URL'];
+  if (apiUrl && !/^https?:$/.test(URL.parse(apiUrl)?.protocol ?? '')) {
+    throw new ClientError(EXIT.usage, `Cannot use SLACK_API_URL "${apiUrl}"`, {
+      expectation: 'a URL such as https://slack-gov.com/api/',
+    });
+  }
   return {
     botToken,
     delivery: deliveryOf(env),
@@ -41,11 +47,16 @@ export function slackSettings(env: ProcessEnvironment = process.env): SlackSetti
 /** Uses Socket Mode if an app token is set, and HTTP otherwise. */
 function deliveryOf(env: ProcessEnvironment): SlackTransport {
   const appToken = readSecretFromEnv(env, 'SLACK_APP_TOKEN');
-  if (appToken !== undefined) return { kind: 'socket', appToken };
+  const port = portOf(env);
+  if (appToken !== undefined) return { kind: 'socket', appToken, ...(port === undefined ? {} : { port }) };
   const expected = 'the signing secret of the Slack app, or SLACK_APP_TOKEN for socket mode';
-  const signingSecret = required(env, 'SLACK_SIGNING_SECRET', expected);
-  const port = Number(env['ZONEWRIGHT_SLACK_PORT'] || 3000);
-  if (Number.isInteger(port) && port >= 0 && port < 65_536) return { kind: 'http', port, signingSecret };
+  return { kind: 'http', port: port ?? 3000, signingSecret: required(env, 'SLACK_SIGNING_SECRET', expected) };
+}
+
+function portOf(env: ProcessEnvironment): number | undefined {
+  if (!env['ZONEWRIGHT_SLACK_PORT']) return undefined;
+  const port = Number(env['ZONEWRIGHT_SLACK_PORT']);
+  if (Number.isInteger(port) && port >= 0 && port < 65_536) return port;
   throw new ClientError(EXIT.usage, `Cannot listen on port "${env['ZONEWRIGHT_SLACK_PORT']}"`, {
     expectation: 'ZONEWRIGHT_SLACK_PORT from 0 to 65535',
   });

@@ -7,19 +7,14 @@ import { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { cadenceText, type Cadence } from '../../domain/schedules.ts';
-import { formatUserIdentity } from '../../domain/text/actors.ts';
 import { ambiguousDurationWarning } from '../duration.ts';
 import { requestIdOf, startRequest } from '../library/start-request.ts';
-import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
-import { controlOperation } from '../operations/controls.ts';
-import { explainOperation } from '../operations/explain.ts';
-import { describeOperation, listOperations } from '../operations/operations.ts';
+import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import type { OperationCommand } from '../requests/operation-commands.ts';
 import type { OperationRequest } from '../requests/request.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { parseStartOptions, type Requester } from '../requests/start-options.ts';
 import { cadenceFromOptions } from '../schedules/cadence-options.ts';
-import { renderOperationMessage } from './blocks.ts';
 import type { SlackMessage } from './channel.ts';
 import {
   findCommand,
@@ -29,7 +24,6 @@ import {
   withResolvedPaths,
   type ParsedCommand,
 } from './commands.ts';
-import type { ModalMetadata } from './modal.ts';
 import { splitSlashCommand } from './parse-command.ts';
 import type { SlackPermissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
@@ -41,7 +35,7 @@ import {
   slackErrorText,
   startButtons,
 } from './replies.ts';
-import { encodeSlackPayload, sectionBlock, slackUserIdentity } from './text.ts';
+import { encodeSlackPayload, slackUserIdentity } from './text.ts';
 
 export interface SlackSender {
   readonly user: string;
@@ -107,15 +101,13 @@ export class SlackRequestHandler {
     this.#tool = tool;
   }
 
-  /** Handles the text typed after `/zonewright`. */
+  /** Handles the text typed after `/zonewright`, other than `list` and `explain`. */
   async command(text: string, sender: SlackSender): Promise<SlackMessage> {
     if (text.length > MAX_COMMAND_LENGTH)
       throw new ClientError(EXIT.usage, `Cannot read a command longer than ${MAX_COMMAND_LENGTH} characters`);
     const words = splitSlashCommand(text);
     const [verb = 'help', ...rest] = words;
     if (verb === 'help' && rest.length === 0) return helpMessage(this.#commands);
-    if (verb === 'list' && rest.length === 0) return this.#list(sender);
-    if (verb === 'explain' && rest.length === 1) return this.#explain(rest[0] ?? '', sender);
     if (verb === 'help' || words.includes('--help'))
       return commandHelpMessage(findCommand(this.#commands, verb === 'help' ? rest : words));
     return showPlan(await this.#plan(text, sender), sender);
@@ -134,25 +126,6 @@ export class SlackRequestHandler {
     if (!isStartable(planned)) return showPlan(planned, sender);
     if (planned.cadence !== undefined) return this.#schedule(planned, planned.cadence);
     return this.#start(planned, button);
-  }
-
-  /** Throws a `ClientError` unless the user is allowed to pause, resume, abort and answer this type of operation. */
-  async mayControl(operation: string, { user }: Pick<SlackSender, 'user'>): Promise<void> {
-    const { type } = await describeOperation(this.#session.client, operation);
-    await this.#permissions.mustBeAllowed(user, 'decide', type);
-  }
-
-  /** Sends a pause, resume, abort or decision to an operation, and returns the operation's reply. */
-  async control(
-    idempotencyKey: ModalMetadata,
-    reason: string,
-    sender: Omit<SlackSender, 'trigger'>,
-  ): Promise<string> {
-    await this.mayControl(idempotencyKey.operation, sender);
-    const { control, operation, question, choice, request } = idempotencyKey;
-    const by = { actor: slackUserIdentity(sender.user), actorName: sender.name, reason };
-    const what = control === 'decide' ? { question: question ?? '', choice: choice ?? '' } : {};
-    return controlOperation(this.#session.client, operation, control, { ...by, ...what }, request);
   }
 
   async #plan(text: string, { user, name }: SlackSender): Promise<PlannedCommand> {
@@ -255,39 +228,6 @@ export class SlackRequestHandler {
       );
     }
     return plainSlackMessage(lines.join('\n'));
-  }
-
-  async #explain(id: string, { user }: SlackSender): Promise<SlackMessage> {
-    await this.#permissions.mustBeListed(user);
-    const { client } = this.#session;
-    const { operation, startedAt, endedAt } = await describeOperation(client, id);
-    const { explanation, unpolled } = await explainOperation(client, id);
-    const { text, blocks } = renderOperationMessage({
-      operation,
-      explanation,
-      progress: undefined,
-      startedAt,
-      endedAt,
-    });
-    const notes = unpolled.map(
-      (queue) => `:warning: No Temporal worker polls ${inlineCode(queue)}, so its tasks are stuck.`,
-    );
-    const last = explanation.decisions.map(
-      ({ question, choice, ...by }) =>
-        `${escapeMrkdwn(formatUserIdentity(by))} answered ${inlineCode(question)} with ${inlineCode(choice)}`,
-    );
-    const more = [...notes, ...last].map(sectionBlock);
-    return { text, blocks: [...blocks, ...more] };
-  }
-
-  async #list({ user }: SlackSender): Promise<SlackMessage> {
-    await this.#permissions.mustBeListed(user);
-    const open = await listOperations(this.#session.client, { limit: 30 });
-    const lines = open.map(
-      ({ id, type, state, headline = '' }) =>
-        `*${state}* ${type} ${inlineCode(id)} ${escapeMrkdwnLine(headline)}`,
-    );
-    return plainSlackMessage(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
   }
 }
 

@@ -3,9 +3,9 @@ import { truncate } from '../../domain/text/truncate.ts';
 import type { AnsweredQuestion } from '../../domain/explain.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, mrkdwnTextObject } from '../mrkdwn.ts';
 
-/** Truncates Slack-escaped text without splitting an HTML entity such as `&amp;`. */
+/** Truncates Slack-escaped text without splitting an HTML entity such as `&amp;`, a mention, a date or a link. */
 export const truncateEscaped = (text: string, maxLength: number): string =>
-  truncate(text, maxLength).replace(/&[a-z]*…$/, '…');
+  truncate(text, maxLength).replace(/(?:<[^<>]*|&[a-z]*)…$/, '…');
 
 /** A section block of escaped text, truncated to Slack's limit. */
 export const sectionBlock = (text: string): object => ({

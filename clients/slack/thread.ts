@@ -1,7 +1,8 @@
 /** The replies in an operation's Slack thread: failures, questions, decisions, pauses and the outcome. */
 import { pausedByUser, type Explanation, type OperationProgress } from '../../domain/explain.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
-import { codeBlock, slackDate, formatUserMention } from './text.ts';
+import { codeBlock, slackDate, formatUserMention, truncateEscaped } from './text.ts';
 
 export interface ThreadReply {
   /** Identifies the event. Stable across polls, so that each reply is posted once. */
@@ -9,6 +10,9 @@ export interface ThreadReply {
   readonly text: string;
   readonly at: string;
 }
+
+/** Slack splits a text of more than 4,000 characters into several messages. */
+const MAX_TEXT = 4_000;
 
 /** Builds the replies that an operation's Slack thread should have, oldest first. */
 export function threadReplies(
@@ -22,7 +26,9 @@ export function threadReplies(
     ...decisions(explanation),
     ...pauses(explanation),
     ...lateWaits(explanation),
-  ].toSorted((a, b) => a.at.localeCompare(b.at));
+  ]
+    .toSorted((a, b) => a.at.localeCompare(b.at))
+    .map((line) => ({ ...line, text: truncateEscaped(line.text, MAX_TEXT) }));
   if (endedAt === undefined) return lines;
   const { state, headline } = explanation;
   const mark = state === 'done' ? ':white_check_mark:' : ':x:';
@@ -37,7 +43,7 @@ const failures = (progress: OperationProgress | undefined): ThreadReply[] =>
           {
             key: `failed:${step}:${endedAt}`,
             at: endedAt,
-            text: `:x: ${inlineCode(step)} failed ${slackDate(endedAt)}\n${codeBlock(error ?? 'no error message')}`,
+            text: `:x: ${inlineCode(truncate(step, 150))} failed ${slackDate(endedAt)}\n${codeBlock(error ?? 'no error message')}`,
           },
         ]
       : [],
@@ -50,7 +56,7 @@ const questions = ({ question }: Explanation): ThreadReply[] =>
         {
           key: `asked:${question.id}:${question.askedAt}`,
           at: question.askedAt,
-          text: `:question: ${escapeMrkdwn(question.text)} (${question.choices.map(inlineCode).join(', ')}; ${inlineCode(question.default)} at ${slackDate(question.deadline)})`,
+          text: `:question: ${truncateEscaped(escapeMrkdwn(question.text), 3_000)} (${question.choices.map(inlineCode).join(', ')}; ${inlineCode(question.default)} at ${slackDate(question.deadline)})`,
         },
       ];
 

@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { renderOperationMessage } from '../../clients/slack/blocks.ts';
+import fc from 'fast-check';
+import {
+  renderExplanation,
+  renderOperationList,
+  renderOperationMessage,
+} from '../../clients/slack/blocks.ts';
 import type { OperationView } from '../../clients/slack/blocks.ts';
+import { reasonModal } from '../../clients/slack/modal.ts';
 import { threadReplies } from '../../clients/slack/thread.ts';
-import type { Explanation, StepView } from '../../domain/explain.ts';
+import type { Explanation, OperationQuestion, StepView } from '../../domain/explain.ts';
+import { messageRefusal, modalRefusal, responseRefusal } from './limits.ts';
 import { labelsOf } from './stand-in.ts';
 import type { PostedMessage } from './stand-in.ts';
 
@@ -86,4 +93,90 @@ test('a message does not depend on the current time', async () => {
   const before = JSON.stringify(renderOperationMessage(one));
   await new Promise((resolve) => setTimeout(resolve, 1_100));
   assert.equal(JSON.stringify(renderOperationMessage(one)), before);
+});
+
+/** Long runs of characters that grow when they are escaped for Slack or for JSON, or that must not be split. */
+const longText = (maxLength: number) =>
+  fc
+    .tuple(
+      fc.constantFrom('x', '&', '<!here>', '"', '\\', '\n', '\u001b', '`', '😀', 'é '),
+      fc.oneof(fc.nat(maxLength), fc.constant(maxLength)),
+    )
+    .map(([piece, length]) => piece.repeat(Math.floor(length / piece.length)));
+
+test("an operation with extreme texts and counts stays within Slack's limits, and keeps its question and buttons", () => {
+  const extremes = fc.record({
+    name: longText(1_000),
+    reason: longText(10_000),
+    error: longText(20_000),
+    asked: longText(5_000),
+    count: fc.constantFrom(0, 1, 60),
+  });
+  const check = fc.property(extremes, ({ name, reason, error, asked, count }) => {
+    const many = <T>(one: T): T[] => Array.from({ length: count }, () => one);
+    const steps = many(0).map((_, n): StepView => ({
+      step: `step-${n}`,
+      summary: error,
+      state: 'failed',
+      startedAt: at,
+      endedAt: at,
+      error,
+    }));
+    const one = view(
+      {
+        zone: name,
+        actor: name,
+        actorName: name,
+        reason,
+        headline: error,
+        question: { ...(blocked.question as OperationQuestion), text: asked },
+        paused: { by: name, byName: name, since: at, reason },
+        waits: many({ what: name, since: at, until: at, then: name }),
+        retries: many({ activity: 'vpc.create', attempt: 9, type: 'CloudRefused', error }),
+        decisions: many({ question: 'drain-1', choice: 'wait', actor: name, reason, at }),
+      },
+      { state: 'blocked', startedAt: at, steps },
+    );
+    const message = render(one);
+    assert.equal(messageRefusal(message), undefined);
+    assert.deepEqual(labelsOf(message), ['Wait', 'Skip budgets', 'Abort']);
+    assert.match(JSON.stringify(message.blocks), /default if not answered by <!date[^>]+>: `abort`/);
+    assert.equal(responseRefusal(renderExplanation(one, many(name))), undefined);
+    const replies = threadReplies(one.explanation, one.progress, at);
+    for (const reply of replies) assert.equal(messageRefusal(reply), undefined);
+    // No user text becomes a mention, and no date or link is cut in half.
+    assert.doesNotMatch(JSON.stringify([message, replies.map(({ text }) => text)]), /<!here|<[^>]*…/);
+  });
+  fc.assert(check, { numRuns: 25 });
+});
+
+test('a long list shows blocked operations first, and says how many it leaves out', () => {
+  const open = Array.from({ length: 200 }, (_, n) => ({
+    id: `roll-${n}`,
+    runId: '1',
+    operation: `roll-${n}.1`,
+    type: 'RollingServiceUpdate',
+    state: n === 199 ? 'blocked' : 'running',
+    startedAt: at,
+    headline: '&'.repeat(5_000),
+  }));
+  const list = renderOperationList(open);
+  assert.equal(responseRefusal(list), undefined);
+  assert.match(JSON.stringify(list.blocks[1]), /\*blocked\* RollingServiceUpdate `roll-199`/);
+  assert.match(JSON.stringify(list.blocks.at(-1)), /and 160 more/);
+  assert.equal(responseRefusal(renderOperationList([])), undefined);
+});
+
+test("the modal stays within Slack's limits for the longest workflow id", () => {
+  const modal = reasonModal({
+    control: 'decide',
+    operation: `${'x'.repeat(1_000)}.c2ca84dc`,
+    type: 'RollingServiceUpdate',
+    question: 'q'.repeat(200),
+    choice: 'a-choice-that-is-longer-than-a-title',
+    channel: 'C012AB3CD',
+    responseUrl: `https://hooks.slack.com/actions/${'x'.repeat(200)}`,
+    request: `slack-${'0'.repeat(32)}`,
+  });
+  assert.equal(modalRefusal(modal), undefined);
 });

@@ -12,17 +12,20 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import { eventually, ToyRuntime, type Run } from '../workflows/toy-runtime.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
-import { CHANNEL, SlackStandIn, type PostedMessage } from './stand-in.ts';
+import { CHANNEL, SlackStandIn, type Button, type PostedMessage, type Sender } from './stand-in.ts';
 
 export const ALICE = 'U0ALICE';
 export const GROUP_MEMBER = 'U0BOB';
 export const STARTER = 'U0CAROL';
 export const STRANGER = 'U0MALLORY';
-const GROUP = 'S0PLATFORM';
+export const GROUP = 'S0PLATFORM';
+/** The policy names this user group, but it has been deleted in Slack. */
+export const DELETED_GROUP = 'S0DELETED';
 
 const policy = policySchema.parse({
   channel: CHANNEL,
   rules: [
+    { groups: [DELETED_GROUP], decide: ['BakeAmi'] },
     { users: [ALICE], groups: [GROUP], start: ['*'], decide: ['*'] },
     { users: [STARTER], start: ['*'], decide: ['BakeAmi'] },
   ],
@@ -52,7 +55,7 @@ export class SlackBotFixture {
     return laboratory;
   }
 
-  async startBot(): Promise<void> {
+  async startBot(transport: 'http' | 'socket' = 'http'): Promise<void> {
     const { slack, frame } = this;
     const context = {
       name: 'toy',
@@ -69,7 +72,10 @@ export class SlackBotFixture {
       session: { client: frame.env.client, context },
       settings: {
         botToken: slack.token,
-        delivery: { kind: 'http', port: 0, signingSecret: slack.signingSecret },
+        delivery:
+          transport === 'http'
+            ? { kind: 'http', port: 0, signingSecret: slack.signingSecret }
+            : { kind: 'socket', port: 0, appToken: slack.appToken },
         policy,
         apiUrl: `${slack.url}/api/`,
       },
@@ -152,6 +158,21 @@ export class SlackBotFixture {
     const mine = (): PostedMessage | undefined =>
       this.slack.board.find(({ metadata }) => metadata?.event_payload['id'] === id);
     return eventually(mine, (found) => found !== undefined && wanted(found)) as Promise<PostedMessage>;
+  }
+
+  /** Clicks a button, gives a reason in the modal, and returns the text of the bot's private reply. */
+  async press(button: Button, reason: string, sender: Sender = {}): Promise<string> {
+    await this.openModal(button, sender);
+    return (await this.ephemeralReplyTo(() => this.slack.submit(reason, sender))).text;
+  }
+
+  async openModal(button: Button, sender: Sender = {}): Promise<void> {
+    const before = this.slack.views.length;
+    await this.slack.click(button, sender);
+    await eventually(
+      () => this.slack.views.length,
+      (count) => count > before,
+    );
   }
 
   /** Sends a request, and returns the reply that the bot posts to its response URL. */

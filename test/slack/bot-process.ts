@@ -7,6 +7,7 @@ import type { SlackStandIn } from './stand-in.ts';
 
 const MAIN = join(import.meta.dirname, '../../clients/cli/main.ts');
 const START_TIMEOUT_MS = 60_000;
+const LISTENING = /is listening .*?on port (\d+)/;
 const running = new Set<ChildProcess>();
 
 export interface BotProcess {
@@ -28,12 +29,12 @@ export async function startBot(
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (chunk: Buffer) => (written += chunk.toString()));
   const deadline = Date.now() + START_TIMEOUT_MS;
-  while (!/is listening on port (\d+)/.test(written) && child.exitCode === null) {
+  while (!LISTENING.test(written) && child.exitCode === null) {
     assert.ok(Date.now() < deadline, written);
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
-  const [, port] = /is listening on port (\d+)/.exec(written) ?? [];
-  slack.botUrl = `http://127.0.0.1:${port}`;
+  const [, port] = LISTENING.exec(written) ?? [];
+  if (port !== undefined) slack.botUrl = `http://127.0.0.1:${port}`;
   return { child, output: () => written };
 }
 

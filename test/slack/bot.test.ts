@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { listOperations } from '../../clients/operations/operations.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { eventually, explain, waitForExplanation, waitForQuestion } from '../workflows/toy-runtime.ts';
-import { ALICE, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './bot-fixture.ts';
+import { ALICE, GROUP, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './bot-fixture.ts';
+import { RESPONSE_URL_LIFETIME_MS } from './limits.ts';
 import { buttonOf, labelsOf, type PostedMessage } from './stand-in.ts';
 
 let lab: SlackBotFixture;
@@ -93,13 +95,7 @@ test('buttons pause and resume an operation', async () => {
   );
   const press = async (label: string, reason: string): Promise<string> => {
     const message = await lab.message(run.workflowId, (one) => labelsOf(one).includes(label));
-    const { length } = lab.slack.views;
-    await lab.slack.click(buttonOf(message, label));
-    await eventually(
-      () => lab.slack.views.length,
-      (count) => count > length,
-    );
-    return (await lab.ephemeralReplyTo(() => lab.slack.submit(reason))).text;
+    return lab.press(buttonOf(message, label), reason);
   };
   const waits = (one: PostedMessage): boolean => /waiting for \*the toy to settle\*/.test(text(one));
   // If the operation were paused earlier, the wait would never start.
@@ -177,7 +173,11 @@ test('a user who is not in the policy cannot start, control or view operations',
   assert.match(String(start['text']), /You may not start ToyZone from Slack/);
   for (const words of ['list', `explain ${run.workflowId}`]) {
     const reply = await lab.answerTo(() => lab.slack.command(words, { user: STRANGER }));
-    assert.match(String(reply['text']), /You may not use zonewright from Slack/);
+    // Any group in the policy would let the user read, and one of them has been deleted.
+    assert.match(
+      String(reply['text']),
+      /Cannot check your permission: Slack user group "S0DELETED" cannot be read.*no_such_subteam/s,
+    );
   }
   // An authorized user opens the form, and an unauthorized user submits it.
   await lab.slack.click(buttonOf(message, 'Approve'), { user: ALICE });
@@ -204,6 +204,8 @@ test('explain and list show the same status as the CLI', async () => {
   );
   const unknown = await lab.answerTo(() => lab.slack.command('explain nothing-like-it'));
   assert.match(String(unknown['text']), /Cannot find operation "nothing-like-it"/);
+  const noId = await lab.answerTo(() => lab.slack.command('explain'));
+  assert.match(String(noId['text']), /expected: \/zonewright explain &lt;operation&gt;/);
   const bad = await lab.answerTo(() => lab.slack.command('toy break zone01'));
   assert.match(
     String(bad['text']),
@@ -400,7 +402,126 @@ test('ended operations are shown from their memo and record, without a query', a
   );
 });
 
+test('routine scheduled operations cost no request beyond the list', async (t) => {
+  await lab.stopBot();
+  const done = await lab.toy({ actor: 'schedule:nightly' });
+  const waiting = await lab.toy({ actor: 'schedule:nightly', wait: { giveUpMs: 600_000 } }, (cloud) =>
+    cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 1_000 }),
+  );
+  await Promise.all([done.handle.result(), waitForExplanation(waiting, ({ waits }) => waits.length > 0)]);
+  const { mock } = t.mock.method(lab.frame.env.client.workflowService, 'describeWorkflowExecution');
+  await lab.startBot();
+  const manual = await lab.toy();
+  await lab.message(manual.workflowId, hasEnded);
+  const described = new Set(mock.calls.map(({ arguments: [request] }) => request?.execution?.workflowId));
+  assert.deepEqual(
+    [manual, done, waiting].map(({ workflowId }) => described.has(workflowId)),
+    [true, false, false],
+  );
+  await waiting.handle.terminate();
+  await lab.message(waiting.workflowId, hasEnded);
+});
+
+test('after a restart, a question is posted before the operations that ended meanwhile', async () => {
+  await lab.stopBot();
+  const ended = await Promise.all([1, 2, 3, 4].map(() => lab.toy({ approval: true })));
+  await Promise.all(ended.map((run) => waitForQuestion(run).then(() => run.handle.terminate())));
+  const asking = await lab.toy({ approval: true });
+  await eventually(
+    () => listOperations(lab.frame.env.client, { limit: 10 }),
+    (open) =>
+      open.some(({ id, state }) => id === asking.workflowId && state === 'blocked') &&
+      !open.some(({ id }) => ended.some((run) => run.workflowId === id)),
+  );
+  await lab.startBot();
+  const question = await lab.message(asking.workflowId, asksForApproval);
+  for (const { workflowId } of ended) {
+    const message = await lab.message(workflowId, hasEnded);
+    assert.ok(lab.slack.board.indexOf(question) < lab.slack.board.indexOf(message));
+  }
+  await asking.handle.terminate();
+});
+
+test('a click outside the channel is answered there, and a late submission in the channel', async (t) => {
+  const run = await lab.toy({ approval: true });
+  await waitForQuestion(run);
+  const sender = { channel: 'D0DIRECT' };
+  const explained = await lab.answerTo(() => lab.slack.command(`explain ${run.workflowId}`, sender));
+  const button = (label: string) => buttonOf(explained as unknown as PostedMessage, label);
+  await lab.openModal(button('Approve'), sender);
+  const lateForm = lab.slack.views.at(-1);
+  assert.match(await lab.press(button('Abort'), 'wrong zone', sender), /^aborting/);
+  assert.match(String(lab.slack.responses.at(-1)?.['text']), /^aborting/);
+  await assert.rejects(run.handle.result());
+  t.mock.method(console, 'error', () => undefined);
+  lab.slack.skippedMs += RESPONSE_URL_LIFETIME_MS + 1;
+  const late = await lab.ephemeralReplyTo(() => lab.slack.submit('back from lunch', sender, lateForm));
+  assert.match(late.text, /it has ended/);
+  assert.match(lab.slack.violations.pop() ?? '', /^expired_url/);
+});
+
+test('a slow or rate-limited user group lookup neither delays the modal nor lets a user through', async () => {
+  const run = await lab.toy({ approval: true });
+  const approve = buttonOf(await lab.message(run.workflowId, asksForApproval), 'Approve');
+  await lab.stopBot();
+  await lab.startBot();
+  const lookup = Promise.withResolvers<void>();
+  lab.slack.delays.set('usergroups.users.list', lookup.promise);
+  lab.slack.limits.set('usergroups.users.list', 0);
+  await lab.openModal(approve, { user: STRANGER });
+  const refusal = lab.ephemeralReplyTo(() =>
+    lab.slack.submit('let me', { user: STRANGER }).finally(lookup.resolve),
+  );
+  assert.match((await refusal).text, new RegExp(`user group "${GROUP}" cannot be read|You may not control`));
+  assert.deepEqual((await explain(run)).decisions, []);
+  assert.equal(await lab.press(approve, 'fine', { user: GROUP_MEMBER }), 'decided: approve');
+  await run.handle.result();
+});
+
+test('a user is told if the modal cannot be opened', async () => {
+  const run = await lab.toy({ approval: true });
+  const message = await lab.message(run.workflowId, asksForApproval);
+  lab.slack.limits.set('views.open', 30);
+  const answer = await lab.answerTo(() => lab.slack.click(buttonOf(message, 'Approve')));
+  assert.match(String(answer['text']), /Cannot open the form for your reason; click the button again/);
+  await run.handle.terminate();
+});
+
+test('in Socket Mode the bot handles commands and buttons, reconnects, and reports its connection on /healthz', async () => {
+  const { slack } = lab;
+  const health = (status: number) =>
+    eventually(
+      async () => (await fetch(`${slack.botUrl}/healthz`)).status,
+      (found) => found === status,
+    );
+  const opened = (): number => slack.calls.filter((method) => method === 'apps.connections.open').length;
+  await lab.stopBot();
+  await lab.startBot('socket');
+  await health(200);
+  assert.equal(await slack.send('command=%2Fzonewright&text=list'), 404);
+  const run = await lab.toy({ approval: true });
+  const message = await lab.message(run.workflowId, asksForApproval);
+  slack.socket.requestRefresh();
+  await eventually(opened, (count) => count === 2);
+  await health(200);
+  assert.match(text(await lab.answerTo(() => slack.command('list'))), new RegExp(run.workflowId));
+  slack.errors.set('apps.connections.open', 'internal_error');
+  slack.socket.drop();
+  await eventually(opened, (count) => count > 2);
+  await health(503);
+  slack.errors.clear();
+  await health(200);
+  assert.equal(await lab.press(buttonOf(message, 'Approve'), 'over the socket'), 'decided: approve');
+  await run.handle.result();
+  await lab.stopBot();
+  await eventually(
+    () => slack.socket.connections,
+    (count) => count === 0,
+  );
+});
+
 test('no line that the bot logs holds a secret', () => {
   const all = lab.logged.join('\n');
-  for (const secret of [lab.slack.token, lab.slack.signingSecret]) assert.ok(!all.includes(secret));
+  for (const secret of [lab.slack.token, lab.slack.appToken, lab.slack.signingSecret, '/response/'])
+    assert.ok(!all.includes(secret));
 });

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 
 export interface AppManifest {
-  readonly display_information: { readonly name: string; readonly description: string };
   readonly features: {
     readonly slash_commands: ReadonlyArray<{ readonly command: string; readonly url?: string }>;
   };

@@ -75,3 +75,20 @@ test('an invalid token makes the bot exit with 2, and is not printed', async () 
   );
   assert.ok(!output().includes('xoxb-wrong-token'));
 });
+
+test('in Socket Mode the bot connects through SLACK_API_URL, and exits with 2 if its app token is invalid', async () => {
+  const [good, bad] = await Promise.all([
+    serve({ SLACK_APP_TOKEN: slack.appToken, SLACK_SIGNING_SECRET_FILE: '' }),
+    serve({ SLACK_APP_TOKEN: 'xapp-wrong-token' }),
+  ]);
+  assert.equal(bad.child.exitCode, 2, bad.output());
+  assert.match(
+    bad.output(),
+    /error: Cannot connect to Slack in Socket Mode\n.*connections:write.*invalid_auth/s,
+  );
+  assert.ok(!bad.output().includes('xapp-wrong-token'));
+  assert.equal(slack.socket.connections, 1, good.output());
+  assert.equal((await fetch(`${slack.botUrl}/healthz`)).status, 200);
+  good.child.kill('SIGTERM');
+  assert.deepEqual(await once(good.child, 'exit'), [0, null]);
+});

@@ -4,8 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse } from 'yaml';
-import { SLACK_EVENTS_PATH } from '../../clients/slack/bot.ts';
-import { SLASH_COMMAND } from '../../clients/slack/handlers.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
 import { escapeMrkdwn } from '../../clients/mrkdwn.ts';
@@ -49,6 +47,10 @@ test('a missing or invalid setting is named in the error', () => {
   assert.throws(
     () => slackSettings({ ...good, ZONEWRIGHT_SLACK_PORT: 'http' }),
     /Cannot listen on port "http"/,
+  );
+  assert.throws(
+    () => slackSettings({ ...good, SLACK_API_URL: 'slack-gov.com' }),
+    /Cannot use SLACK_API_URL "slack-gov.com"/,
   );
   assert.throws(
     () => slackSettings({ ...good, SLACK_BOT_TOKEN_FILE: '/nowhere' }),
@@ -106,39 +108,8 @@ test("Slack's formatting of entities, links, users and channels is decoded", () 
 
 const root = join(import.meta.dirname, '../..');
 
-test('the documented app manifest requests the scopes that the bot uses, and the example policy is valid', () => {
+test('the policy in the manual is valid', () => {
   const page = readFileSync(join(root, 'docs/slack.md'), 'utf8');
-  const blocks = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = '']) => parse(text) as unknown);
-  const [manifest, policy] = blocks as [
-    {
-      oauth_config: { scopes: { bot: string[] } };
-      features: { slash_commands: { command: string; url: string }[] };
-      settings: { interactivity: { request_url: string } };
-    },
-    unknown,
-  ];
-  assert.deepEqual(manifest.oauth_config.scopes.bot.toSorted(), [...new Set(SCOPES.values())].toSorted());
-  const [command] = manifest.features.slash_commands;
-  assert.equal(command?.command, SLASH_COMMAND);
-  for (const url of [command?.url, manifest.settings.interactivity.request_url])
-    assert.ok(url?.endsWith(SLACK_EVENTS_PATH), url);
-  assert.ok(policySchema.parse(policy).rules.length > 0);
-  const code = ['board', 'bot', 'channel', 'handlers', 'posted-messages', 'permissions'].map((name) =>
-    readFileSync(join(root, `clients/slack/${name}.ts`), 'utf8'),
-  );
-  const used = new Set(
-    code.join('\n').match(/(?<=(?:slack|client)\.)(?:chat|conversations|usergroups\.users)\.\w+/g),
-  );
-  for (const method of used) assert.ok(SCOPES.has(method), method);
+  const blocks = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = '']) => parse(text) as object);
+  assert.ok(policySchema.parse(blocks.find((block) => 'channel' in block)).rules.length > 0);
 });
-
-/** The scope that Slack requires for each API method. The last entry is for the slash command. */
-const SCOPES = new Map([
-  ['chat.postMessage', 'chat:write'],
-  ['chat.update', 'chat:write'],
-  ['chat.postEphemeral', 'chat:write'],
-  ['conversations.history', 'channels:history'],
-  ['conversations.replies', 'groups:history'],
-  ['usergroups.users.list', 'usergroups:read'],
-  ['/zonewright', 'commands'],
-]);

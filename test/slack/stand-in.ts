@@ -81,6 +81,8 @@ export class SlackStandIn {
   readonly lost = new Set<string>();
   /** Methods that fail with this error code for as long as they are listed. */
   readonly errors = new Map<string, string>();
+  /** Methods that answer only when this promise resolves. */
+  readonly delays = new Map<string, Promise<void>>();
   /** Requests of the bot that broke one of Slack's rules. A test that expects one must remove it. */
   readonly violations: string[] = [];
   readonly socket: SocketModeEndpoint;
@@ -284,6 +286,7 @@ export class SlackStandIn {
     const error =
       request.headers.authorization === `Bearer ${token}` ? this.errors.get(method) : 'invalid_auth';
     if (error !== undefined) return send(200, { ok: false, error });
+    await this.delays.get(method);
     const wait = this.limits.get(method);
     if (wait !== undefined) {
       this.limits.delete(method);
