@@ -4,11 +4,11 @@ import { UNSIGNED_ACTIONS, type ApprovalPolicy } from './policy.ts';
 import type { VerifiedSigner } from './proof.ts';
 import { formatScope, type OperationScope } from './scope.ts';
 
+/** A verified actor, or the reason why the sender is not verified. */
+export type Identity = { readonly actor: string } | { readonly refusal: string };
+
 /** Returns the actor that a verified proof stands for: its signer, or the Slack user for whom a bot vouches. */
-export function actorOfSigner(
-  policy: ApprovalPolicy,
-  { person, slackUser }: VerifiedSigner,
-): { readonly actor: string } | { readonly refusal: string } {
+export function actorOfSigner(policy: ApprovalPolicy, { person, slackUser }: VerifiedSigner): Identity {
   if (slackUser === undefined) return { actor: person };
   return policy.slack?.bots.includes(person)
     ? { actor: `slack:${slackUser}` }
@@ -32,6 +32,22 @@ export function startRefusal(
   if ((needsApproval || needsSecondPerson(policy, scope)) && approversOf(policy, scope, starter).length === 0)
     return `the approval policy lets no user approve ${formatScope(scope)} if ${starter} starts it`;
   return undefined;
+}
+
+/** Planning a restore from another zone's backup already shows that backup to the zone's borders. */
+export function restorePlanRefusal(
+  policy: ApprovalPolicy,
+  scope: OperationScope,
+  actor: string,
+): string | undefined {
+  // A bot plans on behalf of Slack users, whom its own policy file has checked.
+  const isAllowed =
+    policy.slack?.bots.includes(actor) ||
+    isPermitted(policy, actor, 'start', scope) ||
+    isPermitted(policy, actor, 'approve', scope);
+  return isAllowed
+    ? undefined
+    : `the approval policy does not let ${actor} start or approve ${formatScope(scope)}`;
 }
 
 /** True if the `approvedPlan` of a start counts as the approval. */

@@ -1,6 +1,9 @@
 /** Workflows that let clients ask a zone's border about Kubernetes objects. They change nothing in the zone. */
 import { ApplicationFailure } from '@temporalio/workflow';
 import { z } from 'zod';
+import { restorePlanRefusal } from '../../domain/approvals/decisions.ts';
+import { proofSchema } from '../../domain/approvals/proof.ts';
+import { scopeOf } from '../../domain/approvals/scope.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -8,8 +11,9 @@ import type { ObjectRestorePlan } from '../../domain/objects/plan.ts';
 import type { UserObjects } from '../../domain/objects/summary.ts';
 import { objectRestoreRequest } from '../../domain/operations/objects.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { identifyStarter, knowsApprovalPolicy, readApprovalPolicy, refuseStart } from '../runtime/proofs.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { checkSource, withBackupOnBorder } from './object-source.ts';
+import { checkSource, withBackupOnBorder, type ObjectRestoreRequest } from './object-source.ts';
 
 /** Fails the workflow on bad input. Temporal would retry any other error as a bug. */
 function parseInput<S extends z.ZodType>(schema: S, raw: unknown, type: string): z.output<S> {
@@ -20,10 +24,25 @@ function parseInput<S extends z.ZodType>(schema: S, raw: unknown, type: string):
   }
 }
 
+const signedRequest = objectRestoreRequest.extend({ proof: proofSchema.optional() });
+
+/** Under an approval policy, only a user who may restore from another zone's backup may have it copied to a zone. */
+async function authorizeCopy(request: ObjectRestoreRequest, raw: object): Promise<void> {
+  const policy = await readApprovalPolicy();
+  if (policy === null) return;
+  const refusal = restorePlanRefusal(
+    policy,
+    scopeOf('RestoreObjects', request),
+    await identifyStarter(policy, raw),
+  );
+  if (refusal !== undefined) throw refuseStart(refusal);
+}
+
 /** Computes the plan that RestoreObjects would run. */
 export async function planObjectRestore(raw: unknown): Promise<ObjectRestorePlan> {
-  const request = parseInput(objectRestoreRequest, raw, 'PlanObjectRestore');
-  const { zone } = request;
+  const request = parseInput(signedRequest, raw, 'PlanObjectRestore');
+  const { zone, sourceZone = zone } = request;
+  if (sourceZone !== zone && knowsApprovalPolicy()) await authorizeCopy(request, raw as object);
   const options = {
     ...SHORT_ACTIVITY_OPTIONS,
     scheduleToStartTimeout: '1 minute',

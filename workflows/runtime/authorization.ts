@@ -1,19 +1,7 @@
 /** Applies the approval policy to an operation: to its start, and to each control that it receives. */
-import {
-  ActivityCancellationType,
-  ActivityFailure,
-  CancellationScope,
-  condition,
-  isCancellation,
-  patched,
-  scheduleLocalActivity,
-  upsertMemo,
-  workflowInfo,
-  type ActivityOptions,
-} from '@temporalio/workflow';
+import { CancellationScope, condition, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { recordedActor, type OperationActors } from '../../domain/approvals/actors.ts';
 import {
-  actorOfSigner,
   controlRefusal,
   isAllowedUnsigned,
   mayApproveOwnPlan,
@@ -21,14 +9,8 @@ import {
 } from '../../domain/approvals/decisions.ts';
 import { approversOf, needsSecondPerson } from '../../domain/approvals/permissions.ts';
 import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
-import {
-  controlSubject,
-  startSubject,
-  WANTS_PROOFS_MEMO,
-  type VerifyActorInput,
-} from '../../domain/approvals/proof.ts';
+import { controlSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
 import { scopeOf, type OperationScope } from '../../domain/approvals/scope.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
 import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { ControlMessage } from '../../domain/operations/control-messages.ts';
 import {
@@ -37,32 +19,22 @@ import {
   type OperationDefinition,
   type OperationInput,
 } from '../../domain/operations/definition.ts';
-import { TASK_QUEUES } from '../../domain/queues.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
-import { scheduleActivityWithoutLockLease, scheduleReadOnlyActivity } from './activities.ts';
+import { scheduleReadOnlyActivity } from './activities.ts';
 import type { AuthorizeControl, ControlSender } from './controls.ts';
+import {
+  CHECK_ACTIVITY_OPTIONS,
+  identifySigner,
+  identifyStarter,
+  knowsApprovalPolicy,
+  readApprovalPolicy,
+  refuseStart,
+} from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
-import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { OperationStatus } from './status.ts';
-
-/** Patch id. Older runs know no policy, and apply each control at once. */
-const APPROVAL_POLICY = 'approval-policy';
 
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';
-
-/** How long to wait for the pki worker. A control that is allowed unsigned, such as an abort, must not wait long. */
-const VERIFY_TIMEOUT = { start: '5 minutes', control: '15 seconds', optional: '2 seconds' } as const;
-
-/** Nothing has to be undone after a check, so an abort does not wait for it. */
-const CHECK_OPTIONS: ActivityOptions = {
-  ...SHORT_ACTIVITY_OPTIONS,
-  cancellationType: ActivityCancellationType.TRY_CANCEL,
-};
-
-const SIGN_IN = 'use the CLI (see "zonewright context login"), the library or Slack';
-
-type Identity = { readonly actor: string } | { readonly refusal: string };
 
 export class Authorization {
   readonly #row: OperationDefinition;
@@ -77,7 +49,7 @@ export class Authorization {
     this.#row = row;
     this.#input = input;
     this.#status = status;
-    if (!patched(APPROVAL_POLICY)) return;
+    if (!knowsApprovalPolicy()) return;
     const { parent, memo } = workflowInfo();
     // Only a workflow can start a child, whereas any client can set the memo of a workflow that it starts.
     const inherited = parent && (memo?.[PARENT_ACTORS_MEMO] as OperationActors | undefined);
@@ -138,7 +110,7 @@ export class Authorization {
     await condition(() => this.#policy !== undefined);
     const policy = this.#policy;
     if (!policy) return;
-    const { workflowId, workflowType: type, parent, cronSchedule, retryPolicy } = workflowInfo();
+    const { parent, cronSchedule, retryPolicy } = workflowInfo();
     const { actor } = this.#input;
     if (parent !== undefined) return isStartedByZoneWatch(actor) ? this.#verifyZoneWatch() : undefined;
     // Temporal would start such a workflow again with its input, which after continue-as-new counts as approved.
@@ -147,16 +119,9 @@ export class Authorization {
         'under the approval policy, an operation cannot have a cron schedule or a retry policy',
       );
     if (isStartedBySchedule(actor)) return this.#verifySchedule(raw);
-    const { proof } = raw as { readonly proof?: unknown };
-    if (proof === undefined)
-      throw refuseStart(`the approval policy requires a proof of who starts an operation; ${SIGN_IN}`);
-    const request = { proof, subject: startSubject({ workflowId, type }, raw), message: 'start' };
-    const identity = await this.#status.whileWaiting(
-      { what: 'the pki worker to verify who started it' },
-      () => verify(policy, request, VERIFY_TIMEOUT.start),
-    );
-    if ('refusal' in identity) throw refuseStart(identity.refusal);
-    Object.assign(this.#input, verifiedSender(identity.actor, this.#input));
+    const wait = { what: 'the pki worker to verify who started it' };
+    const starter = await this.#status.whileWaiting(wait, () => identifyStarter(policy, raw));
+    Object.assign(this.#input, verifiedSender(starter, this.#input));
     this.#status.setActors({ verified: true });
   }
 
@@ -173,11 +138,8 @@ export class Authorization {
       : CancellationScope.nonCancellable(() => this.#checkControl(message, messageId));
 
   async #readPolicy(): Promise<void> {
-    const policy = await scheduleLocalActivity<ApprovalPolicy | null>('policy.read', [], {
-      startToCloseTimeout: '1 minute',
-      summary: 'reading the approval policy',
-    });
-    this.#policy = policy ?? null;
+    const policy = await readApprovalPolicy();
+    this.#policy = policy;
     if (!policy) return;
     upsertMemo({ [WANTS_PROOFS_MEMO]: true });
     this.#status.setUnsignedControls(policy.unsigned);
@@ -194,14 +156,8 @@ export class Authorization {
     const isOptional = isAllowedUnsigned(policy, action);
     const { workflowId, firstExecutionRunId: run, workflowType: type } = workflowInfo();
     const subject = controlSubject({ workflowId, run, type }, control, message);
-    const identity =
-      proof === undefined
-        ? { refusal: `the approval policy requires a proof of who sends this; ${SIGN_IN}` }
-        : await verify(
-            policy,
-            { proof, subject, message: messageId },
-            isOptional ? VERIFY_TIMEOUT.optional : VERIFY_TIMEOUT.control,
-          );
+    const request = { proof, subject, message: messageId };
+    const identity = await identifySigner(policy, request, isOptional ? 'optional' : 'control');
     if ('refusal' in identity) {
       if (isOptional) return { actor, actorName };
       throw refuse(identity.refusal);
@@ -215,7 +171,7 @@ export class Authorization {
   async #verifySchedule(input: object): Promise<void> {
     const id = this.#input.actor.slice('schedule:'.length);
     const start = { id, type: workflowInfo().workflowType, input };
-    const options = { ...CHECK_OPTIONS, summary: `checking schedule ${id}` };
+    const options = { ...CHECK_ACTIVITY_OPTIONS, summary: `checking schedule ${id}` };
     if (!(await scheduleReadOnlyActivity['schedule.matches'](start, options)))
       throw refuseStart(`the zone store has no schedule "${id}" that starts this operation with this input`);
     this.#status.setActors({ verified: true });
@@ -224,7 +180,7 @@ export class Authorization {
   async #verifyZoneWatch(): Promise<void> {
     const { zone = '' } = this.#input;
     const { parent, root = parent } = workflowInfo();
-    const options = { ...CHECK_OPTIONS, summary: `checking the zone watch of ${zone}` };
+    const options = { ...CHECK_ACTIVITY_OPTIONS, summary: `checking the zone watch of ${zone}` };
     const isEnabled =
       root?.workflowId === zoneWatchWorkflowId(zone) &&
       (await scheduleReadOnlyActivity['watch.enabled']({ zone }, options));
@@ -234,30 +190,8 @@ export class Authorization {
   }
 }
 
-const refuseStart = (reason: string) =>
-  createDeclinedFailure(`Cannot start "${workflowInfo().workflowId}": ${reason}`);
-
 /** A display name is kept only for a Slack user, for whom the bot vouches. A person could claim any name. */
 const verifiedSender = (actor: string, claimed: ControlSender): ControlSender => ({
   actor,
   actorName: actor.startsWith('slack:') ? claimed.actorName : undefined,
 });
-
-async function verify(
-  policy: ApprovalPolicy,
-  request: VerifyActorInput,
-  timeout: (typeof VERIFY_TIMEOUT)[keyof typeof VERIFY_TIMEOUT],
-): Promise<Identity> {
-  try {
-    const signer = await scheduleActivityWithoutLockLease['actor.verify'](request, {
-      ...CHECK_OPTIONS,
-      scheduleToCloseTimeout: timeout,
-      taskQueue: TASK_QUEUES.pki,
-      summary: 'verifying a proof',
-    });
-    return signer.verified ? actorOfSigner(policy, signer) : { refusal: signer.reason };
-  } catch (error) {
-    if (!(error instanceof ActivityFailure) || isCancellation(error)) throw error;
-    return { refusal: `the pki worker did not verify the proof within ${timeout}: ${reasonOf(error)}` };
-  }
-}
