@@ -132,10 +132,14 @@ export class Authorization {
     if (refusal !== undefined) throw refuseStart(refusal);
   }
 
-  readonly authorizeControl: AuthorizeControl = (message, messageId) =>
-    this.#policy === null
-      ? undefined
-      : CancellationScope.nonCancellable(() => this.#checkControl(message, messageId));
+  readonly authorizeControl: AuthorizeControl = (message, messageId) => {
+    const policy = this.#policy;
+    if (policy === null) return undefined;
+    // Applying these at once keeps them in the order in which they were sent.
+    if (policy && message.proof === undefined && isAllowedUnsigned(policy, actionOf(message)))
+      return undefined;
+    return CancellationScope.nonCancellable(() => this.#checkControl(message, messageId));
+  };
 
   async #readPolicy(): Promise<void> {
     const policy = await readApprovalPolicy();
@@ -150,7 +154,7 @@ export class Authorization {
     const policy = this.#policy;
     const { control, choice, proof, actor, actorName } = message;
     if (!policy) return { actor, actorName };
-    const action = choice ?? control;
+    const action = actionOf(message);
     const refuse = (reason: string) =>
       createDeclinedFailure(`Cannot ${choice === undefined ? control : `decide "${choice}"`}: ${reason}`);
     const isOptional = isAllowedUnsigned(policy, action);
@@ -189,6 +193,8 @@ export class Authorization {
     this.#status.setActors({ verified: true });
   }
 }
+
+const actionOf = ({ control, choice }: ControlMessage): string => choice ?? control;
 
 /** A display name is kept only for a Slack user, for whom the bot vouches. A person could claim any name. */
 const verifiedSender = (actor: string, claimed: ControlSender): ControlSender => ({
