@@ -1,6 +1,8 @@
 import { WorkflowFailedError, type Client } from '@temporalio/client';
 import type { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { trySign } from '../../connections/proofs.ts';
+import { startSubject } from '../../domain/approvals/proof.ts';
 import { HOUR } from '../../domain/durations.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
@@ -90,7 +92,11 @@ export async function queryObjectRestorePlan(client: Client, request: Request): 
       EXIT.failed,
       `Cannot restore objects into zone "${zone}": its Temporal worker or its API server is not responding`,
     );
-  const handle = await startQueryWorkflow(client, 'PlanObjectRestore', request, 6 * HOUR);
+  const type = 'PlanObjectRestore';
+  // Under an approval policy, the workflow copies another zone's backup only for a verified user.
+  const prove = async (workflowId: string) =>
+    (await trySign(client, startSubject({ workflowId, type }, request))).proof;
+  const handle = await startQueryWorkflow(client, type, request, 6 * HOUR, prove);
   const outcome = await (handle.result() as Promise<ObjectRestorePlan>).catch((error: unknown) => {
     if (!(error instanceof WorkflowFailedError)) throw error;
     return new ClientError(EXIT.refused, reasonOf(error.cause));

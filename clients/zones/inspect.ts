@@ -139,12 +139,14 @@ export async function startQueryWorkflow(
   type: string,
   input: { readonly zone: string },
   timeoutMs: number,
+  prove?: (workflowId: string) => Promise<unknown>,
 ): Promise<WorkflowHandle> {
+  const workflowId = `look-${input.zone}-${crypto.randomUUID()}`;
   const options = {
     taskQueue: TASK_QUEUES.workflows,
-    workflowId: `look-${input.zone}-${crypto.randomUUID()}`,
+    workflowId,
     workflowExecutionTimeout: timeoutMs,
-    args: [input],
+    args: [{ ...input, proof: await prove?.(workflowId) }],
   };
   try {
     return await client.workflow.start(type, { ...options, searchAttributes: UNLISTED });

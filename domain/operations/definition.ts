@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { proofSchema } from '../approvals/proof.ts';
 import type { LockScopeInput } from '../lock/scope.ts';
 
 /** The input fields that all operations share. Fields may be added, but never repurposed. */
@@ -33,8 +32,8 @@ export const operationInput = z.strictObject({
   approvedPlan: z.string().optional(),
   /** Why a child operation asks for its own approval instead of relying on its parent's. */
   doubt: z.string().max(300).optional(),
-  /** The proof of who starts the operation. Required under an approval policy, and ignored without one. */
-  proof: proofSchema.optional(),
+  /** The proof of who starts the operation. An approval policy requires it, and `actor.verify` checks its shape. */
+  proof: z.unknown().optional(),
 });
 export type OperationInput = z.infer<typeof operationInput>;
 

@@ -2,7 +2,6 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { restorePlanRefusal } from '../../domain/approvals/decisions.ts';
-import { proofSchema } from '../../domain/approvals/proof.ts';
 import { scopeOf } from '../../domain/approvals/scope.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -24,7 +23,7 @@ function parseInput<S extends z.ZodType>(schema: S, raw: unknown, type: string):
   }
 }
 
-const signedRequest = objectRestoreRequest.extend({ proof: proofSchema.optional() });
+const signedRequest = objectRestoreRequest.extend({ proof: z.unknown().optional() });
 
 /** Under an approval policy, only a user who may restore from another zone's backup may have it copied to a zone. */
 async function authorizeCopy(request: ObjectRestoreRequest, raw: object): Promise<void> {

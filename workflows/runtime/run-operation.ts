@@ -58,7 +58,7 @@ export async function runOperation<S extends InputSchema, R>(
       asFailures(async () => {
         if (input.earlier) await restoreStateAfterContinueAsNew(operation, admission, input.earlier);
         else {
-          await operation.authorization.verifyStarter(raw as object);
+          await operation.authorization.verifyStarter(raw ?? {});
           if (handWritten) await handWritten.plan(operation);
           operation.authorization.assertStartPermitted();
           await approveInputIfSecondPersonNeeded(operation);
