@@ -15,6 +15,7 @@ import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';
 import type { SlackMessage } from './channel.ts';
+import { codeSections } from './replies.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwnTextObject } from '../mrkdwn.ts';
 import { codeBlock, truncateEscaped, slackDate, formatUserMention, sectionBlock } from './text.ts';
@@ -45,35 +46,50 @@ const MAX_STEP_WIDTH = 140;
 const MAX_DECISIONS = 10;
 const MAX_LISTED = 40;
 /** Slack refuses a channel message whose blocks take more than about 13,000 characters in all. */
-const MAX_BLOCKS_JSON = 12_000;
+const MAX_CHANNEL_JSON = 12_000;
+/** A private reply holds 40,000 characters. The rest is for the sections that `explain` adds. */
+const MAX_REPLY_JSON = 33_000;
 
 /** Returns the notification text and the blocks. The output depends only on the view, not on the current time. */
-export function renderOperationMessage(view: OperationView): SlackMessage {
+export function renderOperationMessage(view: OperationView, maxJson = MAX_CHANNEL_JSON): SlackMessage {
+  const { operation, type, state, headline, plan } = view.explanation;
+  const summary = `${type} ${operation}: ${state}${headline === state ? '' : `, ${headline}`}`;
+  const text = shortText(summary, 1_000);
+  const blocks = operationBlocks(view, plan === undefined ? [] : codeSections(plan), maxJson);
+  if (plan === undefined || JSON.stringify(blocks).length <= maxJson) return { text, blocks };
+  // A plan is shown whole or not at all, and cannot be approved unseen.
+  const youCan = view.explanation.youCan.filter((action) => action !== 'decide approve');
+  const advice =
+    maxJson === MAX_CHANNEL_JSON
+      ? `The plan is too long for the channel. To read and approve it, type ${inlineCode(`/zonewright explain ${operation}`)}.`
+      : `The plan is too long for Slack. To read it, run ${inlineCode(`zonewright op explain ${operation}`)}.`;
+  const withoutApprove = { ...view, explanation: { ...view.explanation, youCan } };
+  return { text, blocks: operationBlocks(withoutApprove, [sectionBlock(advice)], maxJson) };
+}
+
+function operationBlocks(view: OperationView, plan: readonly object[], maxJson: number): object[] {
   const { explanation, progress, endedAt } = view;
-  const { operation, type, state, headline, question } = explanation;
+  const { state, question } = explanation;
   const buttons =
     endedAt !== undefined || hasEnded(state) ? [] : operationButtons(view.operation, explanation);
   const status = linesBlock(statusLines(explanation));
   const steps = stepsBlock(progress);
-  const footer = [{ type: 'context', elements: [mrkdwnTextObject(footerText(view))] }];
   const parts = [
     [sectionBlock(titleText(explanation))],
     status,
-    question ? [sectionBlock(questionText(question))] : [],
+    question ? [sectionBlock(questionText(question)), ...plan] : [],
     steps,
     buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }],
-    footer,
+    [{ type: 'context', elements: [mrkdwnTextObject(footerText(view))] }],
   ];
   // A message that is too large loses its least important parts, and never its question or buttons.
-  for (const part of [steps, status, footer])
-    if (JSON.stringify(parts).length > MAX_BLOCKS_JSON) part.length = 0;
-  const summary = `${type} ${operation}: ${state}${headline === state ? '' : `, ${headline}`}`;
-  return { text: shortText(summary, 1_000), blocks: parts.flat() };
+  for (const part of [steps, status]) if (JSON.stringify(parts).length > maxJson) part.length = 0;
+  return parts.flat();
 }
 
 /** The answer to `/zonewright explain`. @param unpolled task queues that the operation waits on and no worker polls */
 export function renderExplanation(view: OperationView, unpolled: readonly string[]): SlackMessage {
-  const { text, blocks } = renderOperationMessage(view);
+  const { text, blocks } = renderOperationMessage(view, MAX_REPLY_JSON);
   const { decisions } = view.explanation;
   const warnings = unpolled.map(
     (queue) => `:warning: No Temporal worker polls ${inlineCode(queue)}, so its tasks are stuck.`,
@@ -157,8 +173,11 @@ function stepsBlock(progress: OperationProgress | undefined): object[] {
 }
 
 function footerText({ explanation, startedAt, endedAt, link: url }: OperationView): string {
+  const { approvedBy } = explanation;
+  const isApprovedByAnother = approvedBy !== undefined && approvedBy.actor !== explanation.actor;
   const parts = [
     `started by ${formatUserMention(explanation)} ${slackDate(startedAt)}${truncateEscaped(reasonSuffix(explanation.reason), 500)}`,
+    ...(isApprovedByAnother ? [`approved by ${formatUserMention(approvedBy)}`] : []),
     ...(endedAt === undefined ? [] : [`ended ${slackDate(endedAt)}`]),
     ...(url === undefined ? [] : [slackLink(url, 'Temporal UI')]),
   ];

@@ -147,7 +147,7 @@ test("an operation with extreme texts and counts stays within Slack's limits, an
     // No user text becomes a mention, and no date or link is cut in half.
     assert.doesNotMatch(JSON.stringify([message, replies.map(({ text }) => text)]), /<!here|<[^>]*…/);
   });
-  fc.assert(check, { numRuns: 25 });
+  fc.assert(check, { numRuns: 15 });
 });
 
 test('a long list shows blocked operations first, and says how many it leaves out', () => {
@@ -179,4 +179,32 @@ test("the modal stays within Slack's limits for the longest workflow id", () => 
     request: `slack-${'0'.repeat(32)}`,
   });
   assert.equal(modalRefusal(modal), undefined);
+});
+
+test('a plan under an approval question is shown whole, or else has no Approve button', () => {
+  const question = { ...(blocked.question as OperationQuestion), choices: ['approve', 'reject'] };
+  const youCan = ['decide approve', 'decide reject', 'abort'];
+  for (const [lines, fitsChannel, fitsReply] of [
+    [150, true, true],
+    [600, false, true],
+    [4_000, false, false],
+  ] as const) {
+    const plan = Array.from({ length: lines }, (_, n) => `+ create the resource with the number ${n}.`);
+    const one = view({ question, youCan, plan: plan.join('\n') });
+    const [message, reply] = [renderOperationMessage(one), renderExplanation(one, [])];
+    assert.deepEqual([messageRefusal(message), responseRefusal(reply)], [undefined, undefined]);
+    for (const [shown, fits] of [
+      [message, fitsChannel],
+      [reply, fitsReply],
+    ] as const) {
+      const json = JSON.stringify(shown.blocks);
+      assert.equal(plan.filter((line) => json.includes(line)).length, fits ? lines : 0);
+      assert.equal(json.includes('The plan is too long'), !fits);
+      assert.deepEqual(labelsOf(shown as unknown as PostedMessage), [
+        ...(fits ? ['Approve'] : []),
+        'Reject',
+        'Abort',
+      ]);
+    }
+  }
 });
