@@ -168,6 +168,9 @@ services:
       AWS_SECRET_ACCESS_KEY: ${SLACK_AWS_SECRET_ACCESS_KEY:-${AWS_SECRET_ACCESS_KEY}}
       SLACK_BOT_TOKEN_FILE: /run/secrets/slack-bot-token
       SLACK_SIGNING_SECRET_FILE: /run/secrets/slack-signing-secret
+      # If set, the bot uses Socket Mode.
+      SLACK_APP_TOKEN: ${SLACK_APP_TOKEN:-}
+      SLACK_API_URL: ${SLACK_API_URL:-}
       ZONEWRIGHT_SLACK_POLICY: /etc/zonewright/slack.yaml
       ZONEWRIGHT_SLACK_PORT: 3000
     configs:
@@ -175,6 +178,8 @@ services:
         target: /etc/zonewright/contexts/compose.yaml
       - source: slack-policy
         target: /etc/zonewright/slack.yaml
+    volumes:
+      - ${SLACK_FILES_DIR:-./examples}:/etc/zonewright/files:ro
     secrets: [slack-bot-token, slack-signing-secret]
     command: [clients/cli/main.ts, slack, serve]
     ports:

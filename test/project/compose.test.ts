@@ -97,8 +97,13 @@ const defaultOf = (value: string): string => /^\$\{\w+:-(.*)\}$/.exec(value)?.[1
 
 test('every volume, config, file and port that a service refers to exists', () => {
   for (const [name, { volumes, configs, secrets, network_mode: network, build, command = [] }] of services) {
-    for (const volume of volumes)
-      assert.ok((volume.split(':')[0] ?? '') in compose.volumes, `${name}: ${volume}`);
+    for (const volume of volumes) {
+      const source = defaultOf(volume.split(':/')[0] ?? '');
+      assert.ok(
+        source.startsWith('./') ? existsSync(join(root, source)) : source in compose.volumes,
+        `${name}: ${volume}`,
+      );
+    }
     for (const { source } of configs) {
       const config = compose.configs[source];
       assert.ok(config, `${name}: ${source}`);
@@ -252,6 +257,7 @@ test("the Slack bot's settings are complete, and its port matches the health che
     for (const { source, target } of configs) mounted.set(target, source);
     const env = Object.fromEntries(
       Object.entries(environment).map(([name, value]) => {
+        if (value === `\${${name}:-}`) return [name, ''];
         if (!/^\/(run|etc)\//.test(value) || name === 'ZONEWRIGHT_HOME') return [name, value];
         const source = mounted.get(value);
         assert.ok(source, `${name}: nothing is mounted at ${value}`);
