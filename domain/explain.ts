@@ -159,7 +159,6 @@ export function operationStatusMarkdown(
   if (explanation.noReturn !== undefined)
     lines.push(`- cannot be aborted any more: ${escape(explanation.noReturn)}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
-  // An indented code block needs no escaping, and no text can end it early.
   // Markdown joins lines unless a blank line separates them.
   return lines.join('\n\n');
 }

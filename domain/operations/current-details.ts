@@ -41,6 +41,7 @@ export function currentDetailsMarkdown(explanation: Explanation, signals: Signal
     ),
     ...childLinks(explanation, signals),
     ...instructions(explanation, signals),
+    // An indented code block needs no escaping, and no text can end it early.
     ...(explanation.plan === undefined ? [] : ['**Plan**', explanation.plan.replaceAll(/^/gm, '    ')]),
   ].join('\n\n');
 }

@@ -76,6 +76,10 @@ test('op list filters open operations by zone and state, and --all includes fini
   const text = await op('list', '--state', 'blocked');
   assert.match(text.stdout, /^ID +TYPE +ZONE +STATE +ACTOR/);
   assert.match(text.stdout, new RegExp(`^${asking.id} +ToyZone +zone11 +blocked +alice`, 'm'));
+  assert.match(
+    text.stderr,
+    /https:\/\/temporal\.example\.com\/namespaces\/default\/workflows\?query=ZonewrightState/,
+  );
   await op('reject', asking.id);
 });
 

@@ -60,7 +60,9 @@ export async function workflowLines(checkout: string): Promise<string[]> {
   const messages = await load<Record<string, { type: string; name: string }>>(checkout, messagesPath);
   return sorted([
     ...Object.keys(workflows).map((type) => `workflow ${type}`),
-    ...Object.values(messages).map(({ type, name }) => `${type} ${name}`),
+    ...Object.values(messages)
+      .flat()
+      .map(({ type, name }) => `${type} ${name}`),
   ]);
 }
 /** Where the messages are defined today, and up to 0.2.0. */

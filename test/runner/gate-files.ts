@@ -70,7 +70,7 @@ export const GATE_FILES = {
     'test/workflows/hand-written-input.test.ts': 0.2,
     'test/workflows/temporal-loss.test.ts': 0.8,
     'test/workflows/operation-server.test.ts': 0.8,
-    'test/workflows/operation-signals.test.ts': 1,
+    'test/workflows/operation-signals.test.ts': 1.3,
     'test/workflows/operation-waits.test.ts': 0.8,
   },
   // In this order: story expects a new sandbox, and bakes the image that the others use.

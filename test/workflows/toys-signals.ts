@@ -2,11 +2,24 @@
 import { defineSignal, condition, setHandler } from '@temporalio/workflow';
 import type { ChildOperation } from '../../domain/operations.ts';
 import { runChildOperation } from '../../workflows/runtime/child-operations.ts';
+import { continueAsNewIfHistoryIsLong } from '../../workflows/runtime/continue-as-new.ts';
 import { installOperationHandlers } from '../../workflows/runtime/controls.ts';
+import type { Operation } from '../../workflows/runtime/operation.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { toyDefinition } from './toys-row.ts';
 
-export { ToySeries, ToyZone } from './toys.ts';
+export { ToyZone } from './toys.ts';
+
+const ask = (operation: Operation, id: string): Promise<string> =>
+  operation.ask({ id, text: id, choices: ['retry', 'keep'], default: 'keep' });
+
+/** Asks one question before continue-as-new and one after it. */
+export function ToyTwoRuns(raw: unknown): Promise<void> {
+  return runOperation(toyDefinition, raw, async (operation, { earlier }) => {
+    await ask(operation, earlier === undefined ? 'first' : 'second');
+    if (earlier === undefined) await continueAsNewIfHistoryIsLong(operation, null, 1);
+  });
+}
 
 /** Runs a child operation that asks for approval. */
 export function ToyParent(raw: unknown): Promise<unknown> {
@@ -26,7 +39,6 @@ export function ToySlowCheck(raw: unknown): Promise<string[]> {
       () => undefined,
       ({ actor }) => (actor === 'slow' ? condition(() => isChecked).then(() => ({ actor })) : undefined),
     );
-    const ask = (id: string) => operation.ask({ id, text: id, choices: ['retry', 'keep'], default: 'keep' });
-    return [await ask('first'), await ask('second')];
+    return [await ask(operation, 'first'), await ask(operation, 'second')];
   });
 }

@@ -38,9 +38,9 @@ test('a stuck roll is found and rolled back in the Temporal UI', { skip, timeout
   await ui.readCurrentDetails(/^\s*(undoing|failed)/);
   assert.match((await follow()).stdout, /everything was undone/);
   assert.equal(await instances(), before);
-  const { decisions } = await json<Explanation>('op', 'explain', ROLL);
+  const { explanation } = await json<{ explanation: Explanation }>('op', 'explain', ROLL);
   assert.deepEqual(
-    decisions.map(({ choice, actor }) => [choice, actor]),
+    explanation.decisions.map(({ choice, actor }) => [choice, actor]),
     [['roll-back', 'anonymous']],
   );
 });

@@ -6,8 +6,6 @@ import {
   ApplicationFailure,
   CancellationScope,
   currentUpdateInfo,
-  defineSignal,
-  defineUpdate,
   patched,
   setDefaultSignalHandler,
   setHandler,
@@ -16,9 +14,7 @@ import {
 import { formatPausedBy } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
-  ANSWER_MESSAGES,
   controlLimitError,
-  CONTROLS,
   parseControlMessage,
   type ControlMessage,
   type ControlMessageName,
@@ -26,7 +22,7 @@ import {
 } from '../../domain/operations/control-messages.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
-import { explainQuery, progressQuery } from './messages.ts';
+import { controlSignals, controlUpdates, explainQuery, progressQuery } from './messages.ts';
 import type { OperationStatus } from './status.ts';
 
 /** The sender of a control, as the operation records it. Every field is copied into the decision. */
@@ -108,13 +104,17 @@ export function installOperationHandlers(
 
   setHandler(explainQuery, () => status.explain());
   setHandler(progressQuery, () => status.progress());
-  for (const name of [...CONTROLS, ...ANSWER_MESSAGES]) {
+  for (const update of controlUpdates) {
+    const { name } = update;
     setHandler(
-      defineUpdate<string, [unknown]>(name),
+      update,
       (payload) => authorizeAndApply(read(name, payload), `update-${currentUpdateInfo()?.id}`),
       { validator: (payload) => validate(read(name, payload)) },
     );
-    setHandler(defineSignal<[unknown]>(name), async (payload) => {
+  }
+  for (const signal of controlSignals) {
+    const { name } = signal;
+    setHandler(signal, async (payload) => {
       if (!patched(CONTROL_SIGNALS)) return;
       try {
         const message = read(name, payload);

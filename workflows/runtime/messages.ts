@@ -1,4 +1,4 @@
-import { defineQuery, defineSignal } from '@temporalio/workflow';
+import { defineQuery, defineSignal, defineUpdate } from '@temporalio/workflow';
 import type { Explanation, OperationProgress } from '../../domain/explain.ts';
 import type { LockRequest } from '../../domain/lock/leases.ts';
 import {
@@ -7,10 +7,16 @@ import {
   type LockReleaseRequest,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
+import { ANSWER_MESSAGES, CONTROLS } from '../../domain/operations/control-messages.ts';
 
 /** Queries that every operation answers. Clients call them by name. */
 export const explainQuery = defineQuery<Explanation>('explain');
 export const progressQuery = defineQuery<OperationProgress>('progress');
+
+/** Every control is an update and a signal of the same name. Users type their payloads, so these can be anything. */
+const CONTROL_NAMES = [...CONTROLS, ...ANSWER_MESSAGES];
+export const controlUpdates = CONTROL_NAMES.map((name) => defineUpdate<string, [unknown], typeof name>(name));
+export const controlSignals = CONTROL_NAMES.map((name) => defineSignal<[unknown], typeof name>(name));
 
 /** Messages between a zone's lock manager and the operations on that zone. */
 export const lockRequestSignal = defineSignal<[LockRequest]>(LOCK_MANAGER_MESSAGES.ask);
