@@ -20,6 +20,8 @@ const CODE_FOLDERS = [
   'workers',
   'workflows',
 ];
+/** The library's type declarations. These files hold only types, so they are shipped as they are, as `.d.ts` files. */
+const DECLARATIONS = ['clients/library/api.ts', 'clients/library/operation-types.ts'];
 /** A relative import of a `.ts` file, as esbuild prints it. */
 const TYPESCRIPT_IMPORT = /(\bfrom |\bimport |\bimport\(\s*)"(\.\.?\/[^"]+)\.ts"/g;
 
@@ -65,11 +67,18 @@ async function buildFile(path) {
   writeFileSync(target.replace(/\.ts$/, '.js'), code.replace(TYPESCRIPT_IMPORT, '$1"$2.js"'));
 }
 
+/** @param {string} path relative to the checkout */
+function buildDeclaration(path) {
+  const text = readFileSync(join(ROOT, path), 'utf8').replace(/( from '\.[^']+)\.ts'/g, "$1.js'");
+  writeFileSync(join(DIST, path.replace(/\.ts$/, '.d.ts')), text);
+}
+
 await runLauncher(async () => {
   // `npm pack` and `npm install --global` run `prepare` without installing the dependencies first.
   if (!hasPackages()) installPackages();
   rmSync(DIST, { recursive: true, force: true });
   await Promise.all(shippedFiles().map(buildFile));
+  DECLARATIONS.forEach(buildDeclaration);
   const { name, version, type, dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const manifest = JSON.stringify({ name, version, type, dependencies }, null, 2);
   writeFileSync(join(DIST, 'package.json'), `${manifest}\n`);

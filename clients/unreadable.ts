@@ -1,7 +1,8 @@
+import { printWarning } from '../connections/deprecation.ts';
 import type { OnUnreadable } from '../domain/store/formats.ts';
 import { printableMessage } from '../domain/text/printable.ts';
 
 /** Warns the user that a listing skipped an unreadable document. */
 export const warnUnreadableDocument: OnUnreadable = ({ message }) => {
-  process.stderr.write(`warning: skipped an unreadable document. ${printableMessage(message)}\n`);
+  printWarning(`warning: skipped an unreadable document. ${printableMessage(message)}`);
 };

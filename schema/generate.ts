@@ -6,6 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { format, resolveConfig } from 'prettier';
 import { jsonPage } from './json-page.ts';
+import { LIBRARY_TYPES_FILE, libraryTypes } from './library-types.ts';
 import { jsonSchemas } from './schemas.ts';
 
 async function write(path: string, text: string): Promise<void> {
@@ -17,3 +18,4 @@ for (const [name, schema] of Object.entries(jsonSchemas())) {
   await write(join(import.meta.dirname, `${name}.schema.json`), JSON.stringify(schema));
 }
 await write(join(import.meta.dirname, '../docs/json.md'), jsonPage());
+await write(LIBRARY_TYPES_FILE, libraryTypes());

@@ -29,8 +29,10 @@ import { createTestUser, useTemporal } from '../cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
+/** A project that depends on the package. */
+const CONSUMER = join(home, 'project');
 /** As `npm install` lays it out: the dependencies are next to the package. */
-const LOCAL = join(home, 'project/node_modules/zonewright');
+const LOCAL = join(CONSUMER, 'node_modules/zonewright');
 /** As `npm install --global` lays it out: the dependencies are inside the package. */
 const GLOBAL = join(home, 'usr/local/lib/node_modules/zonewright');
 const SOURCES = join(home, 'sources');
@@ -76,11 +78,11 @@ before(() => {
 });
 after(() => rmSync(home, { recursive: true }));
 
-test('the package has compiled code, and no TypeScript, tests, benchmarks or hidden files', () => {
+test('the package has compiled code, and no TypeScript source, tests, benchmarks or hidden files', () => {
   assert.ok(files.includes('dist/workflows/index.js'));
   assert.deepEqual(
-    files.filter((path) => /\.ts$|\.test\.js$|^(dist\/)?(test|bench)\/|(^|\/)\./.test(path)),
-    [],
+    files.filter((path) => /\.ts$|\.test\.js$|^(dist\/)?(test|bench)\/|(^|\/)\./.test(path)).toSorted(),
+    ['dist/clients/library/api.d.ts', 'dist/clients/library/operation-types.d.ts'],
   );
 });
 
@@ -101,7 +103,8 @@ test('every import is a file of the package or a declared dependency, and every 
   });
   const imported = Object.values(metafile.inputs)
     .flatMap(({ imports }) => imports.filter(({ external }) => external).map(({ path }) => path))
-    .filter((path) => !isBuiltin(path))
+    // The example pipeline imports the package itself.
+    .filter((path) => !isBuiltin(path) && path !== project.name)
     .map((path) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'));
   // These are loaded with `createRequire`, which esbuild does not follow.
   const required = [
@@ -146,6 +149,50 @@ test('the command runs, and its completion script calls a file of the package', 
     execFileSync(join(LOCAL, project.bin.zonewright), args, { cwd: home, env: ENV, encoding: 'utf8' });
   assert.equal(zonewright('--version'), `${project.version}\n`);
   assert.ok(zonewright('completion', 'bash').includes(` ${LOCAL}/dist/clients/cli/main.js completion bash `));
+});
+
+test('a project imports the library by name, and other files of the package by their paths', (t) => {
+  const { env } = createTestUser(t);
+  useTemporal(env, '127.0.0.1:1');
+  const node = (...args: string[]) =>
+    spawnSync(process.execPath, args, { cwd: CONSUMER, env: { ...ENV, ...env }, encoding: 'utf8' });
+  const code = `
+    import * as library from 'zonewright';
+    import manifest from 'zonewright/package.json' with { type: 'json' };
+    import schema from 'zonewright/dist/schema/zone.schema.json' with { type: 'json' };
+    import { EXIT } from 'zonewright/dist/connections/errors.js';
+    console.log(Object.keys(library).join(), manifest.name, typeof schema, EXIT.refused);`;
+  const imported = node('--input-type=module', '--eval', code);
+  assert.equal(imported.stdout, 'ZonewrightClientError,connect zonewright object 3\n', imported.stderr);
+  const example = node(join(LOCAL, 'dist/examples/pipeline.js'), 'zone03', 'web', 'web:2');
+  assert.match(example.stderr, /^error: Cannot reach Temporal at "127.0.0.1:1"/);
+  assert.equal(example.status, 2);
+});
+
+test("a project type-checks against the library's declarations, which need no other package", () => {
+  const lines = [
+    `import { connect } from 'zonewright';`,
+    `const zonewright = await connect();`,
+    `const plan = await zonewright.plan('RollingServiceUpdate', { zone: 'z', service: 's', image: 'i' });`,
+    `const outcome = await (await plan.start()).follow();`,
+    `export const instances: string = outcome.state === 'done' ? outcome.result.instances : '';`,
+    `await zonewright.plan('RollingServiceUpdate', { zone: 'z', service: 's', imgae: 'i' });`,
+    `await zonewright.plan('RollingServiceUpdate', { zone: 'z' });`,
+    `await zonewright.plan('RollService', { zone: 'z' });`,
+    `export const backup = outcome.state === 'done' && outcome.result.backup;`,
+  ];
+  writeFileSync(join(CONSUMER, 'consumer.mts'), lines.join('\n'));
+  const options = ['--noEmit', '--strict', '--module', 'nodenext', '--skipLibCheck', 'false'];
+  const { stdout } = spawnSync(join(CHECKOUT, 'node_modules/.bin/tsc'), [...options, 'consumer.mts'], {
+    cwd: CONSUMER,
+    env: ENV,
+    encoding: 'utf8',
+  });
+  const places = [...stdout.matchAll(/^(\S+)\((\d+),\d+\): error/gm)].map(
+    ([, file, line]) => `${file}:${line}`,
+  );
+  assert.deepEqual(places, ['consumer.mts:6', 'consumer.mts:7', 'consumer.mts:8', 'consumer.mts:9'], stdout);
+  assert.match(stdout, /'imgae' does not exist/);
 });
 
 test('the compiled worker loads, and gets as far as connecting to Temporal', (t) => {

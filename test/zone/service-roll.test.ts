@@ -8,9 +8,10 @@ import { readYamlFile } from '../../clients/yaml-file.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { LoadGenerator } from '../../sandbox/load/load.ts';
+import { runPipeline } from '../library/pipeline.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { inside, type Machine } from '../system/machines.ts';
-import { good, json, run, until } from '../system/cli.ts';
+import { good, json, run, until, USER_ENV } from '../system/cli.ts';
 import { planToApprove, resultOf, startByHand, temporalWorkflow } from '../system/temporal-cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {
@@ -242,6 +243,27 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     await good('op', 'abort', ROLL, '--reason', 'for a test', '--yes');
     assert.match((await follow()).stdout, /Aborted/);
     assert.equal(await instances(), before);
+  });
+
+  test('the example pipeline deploys a version once, and rolls back an image that cannot be pulled', async () => {
+    const file = fileOf('pipeline', (text) =>
+      text.replace('web v1', 'web v9').replace(/^web:$/m, 'web:\n  strategy: { soak_seconds: 2 }'),
+    );
+    const deploy = async (image: string, expectedCode: number): Promise<string> => {
+      const { code, stdout, stderr } = await runPipeline([ZONE, 'web', image, file], USER_ENV);
+      assert.equal(code, expectedCode, stdout + stderr);
+      return stdout + stderr;
+    };
+    assert.match(await deploy('zonewright.dev/busybox:1', 0), /^deployed: web@\d+…\d+ serving$/m);
+    const answer = await fetch(`http://${border.publicIp}/web`, { headers: { host: 'any.example.com' } });
+    assert.match(await answer.text(), /^web v9 /);
+    const deployed = await instances();
+    assert.match(await deploy('zonewright.dev/busybox:1', 0), /already runs version/);
+    assert.match(
+      await deploy('zonewright.dev/nowhere:1', 1),
+      /^question: .*cannot be pulled[^]*^failed: .*everything was undone/m,
+    );
+    assert.equal(await instances(), deployed);
   });
 
   const names = Object.keys(VARIANTS);

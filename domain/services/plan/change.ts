@@ -153,7 +153,7 @@ export function planServiceChangeOrThrow(request: ChangeRequest): ServiceChange 
   throw new ZonewrightError(
     'Conflict',
     `Cannot change "${service}" of ${zone}: ${count} instance${count > 1 ? 's' : ''} of version ${version} ${count > 1 ? 'are' : 'is'} already running: ${formatServiceInstanceRange(service, only ?? { first: 0, count })}`,
-    { details: { service, version } },
+    { details: { zone, service, version, isUnchanged: true } },
   );
 }
 
