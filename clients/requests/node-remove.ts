@@ -5,7 +5,6 @@ import { selectorForMachineResources } from '../../domain/zone/layout/machine-na
 import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/manifest.ts';
 import { planMachineRemoval, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { queryNodeLoad } from '../zones/inspect.ts';
 import {
   findMachine,
   listZoneMachines,
@@ -36,6 +35,7 @@ export async function prepareNodeRemove(
 ): Promise<OperationRequest<'NodeRemove'>> {
   const { plan, state } = await planRemoval(sources, zone, name, options);
   // Only the zone's Temporal worker can list the node's pods.
+  const { queryNodeLoad } = await import('../zones/inspect.ts');
   const load = plan.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), plan);
   const { environment, domain, machine, instanceId, force, last, hash } = plan;
   return operationRequest({
