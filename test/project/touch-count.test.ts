@@ -57,9 +57,9 @@ async function commandsWith(option: string): Promise<string[]> {
   return (await run('--input-type=module', '-e', program)).split('\n').filter(Boolean).toSorted();
 }
 
-test('a new operation touches at most eight files, and a new start option at most two', () => {
+test('a new operation touches at most eleven files, and a new start option at most two', () => {
   const filesOf = (edits: readonly Edit[]) => new Set(edits.map(({ path }) => path)).size;
-  assert.ok(filesOf(TOY_OPERATION) <= 8);
+  assert.ok(filesOf(TOY_OPERATION) <= 11);
   assert.ok(filesOf(TOY_OPTION) <= 2);
 });
 

@@ -65,6 +65,23 @@ export async function prepareGreetZone(
 `,
   },
   {
+    path: 'domain/operations/short-inputs.ts',
+    after: 'export const shortInputs = {\n',
+    text: "  GreetZone: z.strictObject({ zone, greeting: text('What to say.') }),\n",
+  },
+  {
+    path: 'clients/requests/plan-operation.ts',
+    after: 'const PLANNERS: { readonly [T in OperationType]: Planner<T> } = {\n',
+    text: `  GreetZone: async (sources, { zone, greeting }) =>
+    (await import('./greet-zone.ts')).prepareGreetZone(sources, zone, greeting),
+`,
+  },
+  {
+    path: 'domain/approvals/scope.ts',
+    after: 'export const OPERATION_TRAITS: { readonly [T in OperationType]: Traits<T> } = {\n',
+    text: '  GreetZone: { approval: false },\n',
+  },
+  {
     path: 'clients/cli/zone/commands.ts',
     after:
       "  const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');\n",
