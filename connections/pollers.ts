@@ -17,17 +17,20 @@ export async function isTaskQueuePolled(
   tasks: keyof typeof TASK_QUEUE_TYPES,
   version?: string,
 ): Promise<boolean> {
+  return (await listRecentPollers(client, queue, tasks)).some(
+    ({ deploymentOptions }) => version === undefined || deploymentOptions?.buildId === version,
+  );
+}
+
+/** Lists the workers that have polled the task queue within the last minute. */
+export async function listRecentPollers(client: Client, queue: string, tasks: keyof typeof TASK_QUEUE_TYPES) {
   const { pollers } = await client.workflowService.describeTaskQueue({
     namespace: client.options.namespace,
     taskQueue: { name: queue },
     taskQueueType: TASK_QUEUE_TYPES[tasks],
   });
   const recent = Date.now() - RECENT_MS;
-  return (pollers ?? []).some(
-    ({ lastAccessTime, deploymentOptions }) =>
-      Number(lastAccessTime?.seconds ?? 0) * 1000 > recent &&
-      (version === undefined || deploymentOptions?.buildId === version),
-  );
+  return (pollers ?? []).filter(({ lastAccessTime }) => Number(lastAccessTime?.seconds ?? 0) * 1000 > recent);
 }
 
 /** Temporal's state for a task that no worker has started yet. */

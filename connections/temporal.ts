@@ -6,9 +6,14 @@ import type { Interceptor } from '@grpc/grpc-js';
 import { Client, Connection, defaultGrpcRetryOptions, makeGrpcRetryInterceptor } from '@temporalio/client';
 import type { ConnectionOptions } from '@temporalio/client';
 import { rememberContext } from './client-context.ts';
+import { defaultPayloadConverter } from '@temporalio/common';
 import { cancelIfConnectionClosed } from './closed-calls.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
+import type { EncryptionCodec } from './payloads/codec.ts';
+import { failureConverter } from './payloads/failure-converter.ts';
+import { loadPayloadCodec } from './payloads/keys.ts';
+import { refusingKeyUnknownToWorkers } from './payloads/worker-keys.ts';
 import { isTracingEnabled } from './traced.ts';
 
 /** Timeout for the TCP connection. */
@@ -25,9 +30,14 @@ export const GRPC_INTERCEPTORS: Interceptor[] = [
 /**
  * Connects to the context's Temporal; close with `client.connection.close()`.
  *
- * @throws {ClientError} if the server is unreachable
+ * @param workerCodec the codec that a worker loaded with its own IAM role (default: load the context's payload keys)
+ * @throws {ClientError} if the server is unreachable, or a payload key cannot be loaded
  */
-export async function connectTemporal(context: ZonewrightContext): Promise<Client> {
+export async function connectTemporal(
+  context: ZonewrightContext,
+  workerCodec?: EncryptionCodec,
+): Promise<Client> {
+  const codec = workerCodec ?? (await loadPayloadCodec(context));
   const { address, namespace } = context.temporal;
   try {
     await probe(address);
@@ -38,8 +48,15 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
       // Connect without a proxy, as workers do. grpc-js would otherwise send even loopback connections to `https_proxy`.
       channelArgs: { 'grpc.enable_http_proxy': 0 },
     });
+    const payloadCodecs = [
+      workerCodec ?? refusingKeyUnknownToWorkers(codec, new Client({ connection, namespace })),
+    ];
+    const dataConverter = { payloadConverter: defaultPayloadConverter, failureConverter, payloadCodecs };
     const workflow = isTracingEnabled() ? [(await import('./tracing.ts')).tracingClientInterceptor] : [];
-    return rememberContext(new Client({ connection, namespace, interceptors: { workflow } }), context);
+    return rememberContext(
+      new Client({ connection, namespace, dataConverter, interceptors: { workflow } }),
+      context,
+    );
   } catch (error) {
     throw temporalUnreachableError(context, error);
   }

@@ -5,7 +5,8 @@ import { approvalPolicySchema } from './approvals/policy.ts';
 import { approvalPolicyIssues } from './approvals/policy-issues.ts';
 import { deprecatedTemporalKeys } from './deprecated-keys.ts';
 import { REGION_PATTERN } from './aws/partitions.ts';
-import { WORKER_ROLES } from './aws/worker-roles.ts';
+import { ALL_WORKER_ROLES } from './aws/worker-roles.ts';
+import { payloadEncryptionSchema, requireZoneProxyForEncryption } from './payload-encryption.ts';
 import { SECRETS_KMS_KEY_ALIAS } from './store/keys.ts';
 import { MAX_ZONES } from './zone/layout/addresses.ts';
 import { domainName, patternSchema } from './zone/spec/fields.ts';
@@ -160,6 +161,7 @@ const contextFields = z.strictObject({
       description:
         "The proxy (workers/zone-proxy.ts) through which each zone's Temporal worker reaches Temporal, authenticated by its border's certificate. Default: borders connect directly, so Temporal must trust their certificates.",
     }),
+  payloadEncryption: payloadEncryptionSchema.exactOptional(),
   aws: z
     .strictObject({
       region: z
@@ -174,11 +176,11 @@ const contextFields = z.strictObject({
           'The ARN of the permissions boundary to attach to every IAM role that zonewright creates. "zonewright aws policy --host zone" prints the policy. Default: none.',
       }),
       roles: z
-        .partialRecord(z.enum(WORKER_ROLES), z.string().regex(/^arn:/, 'the ARN of a role'))
+        .partialRecord(z.enum(ALL_WORKER_ROLES), z.string().regex(/^arn:/, 'the ARN of a role'))
         .exactOptional()
         .meta({
           description:
-            'The ARN of the IAM role that each Temporal worker process assumes, keyed by its name: aws, pki, keeper or zone-proxy. Default: a worker uses the credentials that it was started with, such as its instance profile.',
+            'The ARN of the IAM role that each Temporal worker process assumes, keyed by its name: aws, pki, keeper, zone-proxy, or workflows, which calls AWS only for a payload key in KMS. Default: a worker uses the credentials that it was started with, such as its instance profile.',
         }),
       endpoint: webUrl('https://aws.example.com').exactOptional().meta({
         description:
@@ -261,10 +263,13 @@ const contextFields = z.strictObject({
     }),
 });
 
-export const contextSchema = contextFields.superRefine(({ approvals, people }, context) => {
-  if (approvals === undefined || context.issues.length > 0) return;
-  for (const issue of approvalPolicyIssues(approvals, people)) context.addIssue({ code: 'custom', ...issue });
-});
+export const contextSchema = contextFields
+  .superRefine(requireZoneProxyForEncryption)
+  .superRefine(({ approvals, people }, context) => {
+    if (approvals === undefined || context.issues.length > 0) return;
+    for (const issue of approvalPolicyIssues(approvals, people))
+      context.addIssue({ code: 'custom', ...issue });
+  });
 
 export type ContextFile = z.output<typeof contextSchema>;
 

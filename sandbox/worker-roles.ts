@@ -7,7 +7,7 @@ import {
   type IAMClientConfig,
 } from '@aws-sdk/client-iam';
 import { ec2Principal } from '../domain/aws/partitions.ts';
-import { IAM_POLICY_NAMES, WORKER_ROLES, type WorkerRole } from '../domain/aws/worker-roles.ts';
+import { iamPolicyNamesFor, workerRolesFor, type WorkerRole } from '../domain/aws/worker-roles.ts';
 import { managedPolicies, type PolicyAccountContext } from '../domain/iam/worker-policies.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
@@ -25,9 +25,12 @@ export const iamArnParamsForSandbox = ({
 const roleName = (role: WorkerRole): string => `zonewright-worker-${role}`;
 
 /** The role ARN that each Temporal worker assumes. */
-export const workerRoleArns = ({ accountId }: PolicyAccountContext): Record<WorkerRole, string> =>
+export const workerRoleArns = ({
+  accountId,
+  payloadKmsKeys,
+}: PolicyAccountContext): Record<WorkerRole, string> =>
   Object.fromEntries(
-    WORKER_ROLES.map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
+    workerRolesFor(payloadKmsKeys).map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
   ) as Record<WorkerRole, string>;
 
 /** @param trusted ARNs that may assume the roles in addition to EC2, like `aws setup --trust` */
@@ -41,7 +44,7 @@ export async function createIamRolesForTemporalWorkers(
   const Statement = principals.map((Principal) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' }));
   const AssumeRolePolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   try {
-    for (const host of IAM_POLICY_NAMES) {
+    for (const host of iamPolicyNamesFor(place.payloadKmsKeys)) {
       const RoleName = host === 'zone' ? undefined : roleName(host);
       if (RoleName) await iam.send(new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument }));
       for (const [PolicyName, document] of Object.entries(managedPolicies(host, place))) {

@@ -16,7 +16,9 @@ const PROXY = 'zone-proxy';
 
 /** True if a worker on this host recently polled the task queue. Workers are matched by their identity, `<pid>@<host>`. */
 async function isPolling(host: keyof typeof TASK_QUEUES): Promise<boolean> {
-  const client = await connectTemporal(loadContext());
+  // This check reads no payload, so it does not need the payload keys.
+  const { payloadEncryption: _, ...context } = loadContext();
+  const client = await connectTemporal(context);
   try {
     const { pollers } = await client.workflowService.describeTaskQueue({
       namespace: client.options.namespace,

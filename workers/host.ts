@@ -11,6 +11,8 @@ import { lockRequestMutations } from '../activities/lock/lock-request-mutations.
 import { lockManagerMutations } from '../activities/lock/lock-mutations.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
+import type { EncryptionCodec } from '../connections/payloads/codec.ts';
+import { loadPayloadCodec } from '../connections/payloads/keys.ts';
 import { awsConnectionOf, replicaConnectionOf } from '../connections/roles.ts';
 import {
   temporalConnectionOptions,
@@ -23,6 +25,7 @@ import { workflowBundle } from './bundle.ts';
 import { handWrittenInputActivities } from './hand-written-inputs.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { startProofStoreLoop } from './proof-store.ts';
+import { payloadEncryptionOptions } from './payload-encryption.ts';
 import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import type { WorkerTracing } from './spans.ts';
@@ -107,7 +110,7 @@ async function activitiesOf(
       ...accessMutations(clients, { ...stored, people, approvals, environment: context.environment.name }),
     };
   }
-  const temporal = await connectTemporal(context);
+  const temporal = await connectTemporal(context, await loadPayloadCodec(context, host));
   if (host === 'keeper')
     return {
       ...lockManagerMutations(clients, temporal, stored),
@@ -151,12 +154,15 @@ async function optionsOf(
   };
 }
 
-async function connectNatively(context: ZonewrightContext): Promise<NativeConnection> {
+async function connectNatively(
+  context: ZonewrightContext,
+  codec: EncryptionCodec,
+): Promise<NativeConnection> {
   try {
     return await NativeConnection.connect(temporalConnectionOptions(context));
   } catch (error) {
     // The native error is a dump of Rust structures, so connect with the JavaScript client to get a readable one.
-    await (await connectTemporal(context)).connection.close();
+    await (await connectTemporal(context, codec)).connection.close();
     throw temporalUnreachableError(context, error);
   }
 }
@@ -165,7 +171,8 @@ async function connectNatively(context: ZonewrightContext): Promise<NativeConnec
 export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   installTemporalRuntime(config.metrics);
   const tracing = await createWorkerTracing();
-  const connection = await connectNatively(config.context);
+  const codec = await loadPayloadCodec(config.context, config.hosts[0]);
+  const connection = await connectNatively(config.context, codec);
   const common = {
     connection,
     namespace: config.context.temporal.namespace,
@@ -178,7 +185,8 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   const workers = await Promise.all(
     config.hosts.map(async (host) => {
       const options = await optionsOf(host, config, bundle, tracing);
-      return Worker.create({ ...common, ...options, taskQueue: TASK_QUEUES[host] });
+      const encryption = payloadEncryptionOptions(codec, host === 'workflows' ? bundle : undefined);
+      return Worker.create({ ...common, ...options, ...encryption, taskQueue: TASK_QUEUES[host] });
     }),
   );
   const running = Promise.all(workers.map((worker) => worker.run()));
@@ -204,7 +212,7 @@ async function registerWorkerVersion(
   bundle: { readonly codePath: string },
   ended: AbortSignal,
 ): Promise<void> {
-  const client = await connectTemporal(context);
+  const client = await connectTemporal(context, await loadPayloadCodec(context, 'workflows'));
   ended.addEventListener('abort', () => void client.connection.close());
   const version = workflowBundleVersion(bundle);
   await registerTemporalWorkerVersion(client, version, takesOver);

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
+import { loadPayloadCodec } from '../connections/payloads/keys.ts';
 import { awsConnectionOf } from '../connections/roles.ts';
 import { temporalConnectionOptions, connectTemporal } from '../connections/temporal.ts';
 import { writeLog } from './log.ts';
@@ -28,7 +29,8 @@ export async function run(): Promise<never> {
       `cannot start the zone proxy: context "${context.name}" has no "zoneProxy"`,
     );
   }
-  const { connection } = await connectTemporal(context);
+  const codec = await loadPayloadCodec(context, 'zone-proxy');
+  const { connection } = await connectTemporal(context, codec);
   const s3 = new S3Client({
     ...awsConnectionOf(context, 'zone-proxy'),
     forcePathStyle: context.aws.endpoint !== undefined,
@@ -42,6 +44,7 @@ export async function run(): Promise<never> {
     temporal: (connection as unknown as { readonly client: Client }).client,
     namespace: temporal.namespace,
     apiKey: temporalConnectionOptions(context).apiKey,
+    codec,
   });
 
   // After a failure the proxy keeps its current CAs and certificate.

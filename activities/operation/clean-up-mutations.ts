@@ -2,6 +2,11 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionInfo } from '@temporalio/client';
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
+import {
+  decode,
+  visit,
+  walkGetWorkflowExecutionHistoryResponse,
+} from '@temporalio/common/lib/internal-non-workflow/index.js';
 import type { temporal } from '@temporalio/proto';
 import { z } from 'zod';
 import type { InterruptedOperation } from '../../domain/operations/terminated.ts';
@@ -45,8 +50,7 @@ export const cleanUpMutations = (
     const signal = Context.current().cancellationSignal;
     const name = { bucket, key: `${operationFolder(operation)}1.json` };
     if (await readObject(s3, name, signal)) return;
-    const { events } = await temporal.workflow.getHandle(workflowId, runId).fetchHistory();
-    const history = events ?? [];
+    const history = await fetchDecodedHistory(temporal, workflowId, runId);
     const { earlier, ...input } = inputIn(history);
     const began = new Date(Number(history[0]?.eventTime?.seconds ?? 0) * 1_000).toISOString();
     const startedAt = earlier?.startedAt ?? began;
@@ -209,6 +213,17 @@ export async function readRecordedOutcome(
 
 type Event = temporal.api.history.v1.IHistoryEvent;
 type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
+
+/** Fetches a run's events, and applies the client's codec to their payloads, which `fetchHistory` does not. */
+async function fetchDecodedHistory(client: Client, workflowId: string, runId: string): Promise<Event[]> {
+  const history = await client.workflow.getHandle(workflowId, runId).fetchHistory();
+  const { payloadCodecs } = client.options.loadedDataConverter;
+  await visit({ history }, walkGetWorkflowExecutionHistoryResponse, {
+    transformPayloads: (payloads) => decode(payloadCodecs, payloads),
+    transformPayload: async (payload) => (await decode(payloadCodecs, [payload]))[0]!,
+  });
+  return history.events ?? [];
+}
 
 const firstPayload = <T>(payloads: Payloads): T | undefined => {
   const [payload] = payloads?.payloads ?? [];

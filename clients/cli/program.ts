@@ -5,6 +5,7 @@ import { addAwsCommands } from './setup/aws.ts';
 import { addCompletionCommand } from './shell/completion.ts';
 import { CliCommand } from './shared/command.ts';
 import { addContextCommands } from './setup/context.ts';
+import { addCodecCommands } from './servers/codec.ts';
 import { addDashboardCommand } from './servers/dashboard.ts';
 import { addDeprecatedSpellings } from './deprecated.ts';
 import { addDoctorCommand } from './setup/doctor.ts';
@@ -44,6 +45,7 @@ const COMMAND_GROUPS: Readonly<Record<string, readonly AddCommands[]>> = {
     addSlackCommands,
     addNotifyCommands,
     addMetricsCommands,
+    addCodecCommands,
   ],
   'Test locally': [addSandboxCommands, addToolchainCommands],
   'Shell and help': [addCompletionCommand, addHelpCommand],

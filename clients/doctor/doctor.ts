@@ -18,6 +18,7 @@ import {
   temporalWorkerPrincipalArns,
   type DoctorContext,
 } from './permissions.ts';
+import { findPayloadKeyIssues, findWorkersWithOtherKeys, findZonesWithoutProxy } from './payload-keys.ts';
 import { findReplicaIssues, findSealingKeyIssues } from './replica.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
@@ -90,6 +91,13 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
   const settings = context.store.replica;
   const replica: Check[] =
     settings === undefined ? [] : [['replica', (skip) => findReplicaIssues(examiner, settings, skip)]];
+  const encryption: Check[] =
+    context.payloadEncryption === undefined
+      ? []
+      : [
+          ['payload keys', () => findPayloadKeyIssues(examiner, roles)],
+          ['zones behind the proxy', () => findZonesWithoutProxy(examiner)],
+        ];
   const zone: Check[] =
     file === undefined ? [] : [[file, () => validateZoneFile(context, aws, file).then(noIssues)]];
   return [
@@ -99,6 +107,7 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
     ]),
     ['store', () => checkStore(examiner, roles)],
     ...replica,
+    ...encryption,
     ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
     ['availability zones', () => listAvailabilityZones(aws).then(noIssues)],
     ['delegation', () => dnsDelegationIssues(aws, context)],
@@ -129,11 +138,13 @@ async function checkStore(doctor: DoctorContext, [role]: readonly WorkerRole[]):
 }
 
 /**
- * Checks that every worker version still in use has a running Temporal worker. The check is left out if Temporal is
- * unreachable, because `doctor` is often run before Temporal is set up.
+ * Checks that every worker version still in use has a running Temporal worker, and the workers' payload keys. Both are
+ * left out if Temporal is unreachable, because `doctor` is often run before Temporal is set up.
  */
 async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[]> {
-  const client = await connectTemporal(context).catch(() => undefined);
+  // These checks read no payload, and must also run if a payload key cannot be loaded.
+  const { payloadEncryption, ...withoutKeys } = context;
+  const client = await connectTemporal(withoutKeys).catch(() => undefined);
   if (client === undefined) return [];
   const issues = async (): Promise<InputIssue[]> =>
     (await versionsWithoutWorkers(client, TASK_QUEUES.workflows)).map((one) => ({
@@ -142,7 +153,12 @@ async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[
       expected: `a running worker: ${missingWorkerAdvice(one)}`,
     }));
   try {
-    return [await runCheck(context, ['worker versions', issues])];
+    const versions = await runCheck(context, ['worker versions', issues]);
+    const keys = await runCheck(context, [
+      'payload keys of workers',
+      () => findWorkersWithOtherKeys(client, context),
+    ]);
+    return payloadEncryption === undefined && keys.issues.length === 0 ? [versions] : [versions, keys];
   } finally {
     await client.connection.close();
   }

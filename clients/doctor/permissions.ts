@@ -6,6 +6,7 @@ import { workerRoleName } from '../../domain/aws/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { partitionOf } from '../../domain/aws/partitions.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
+import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import {
   workerPolicy,
@@ -33,7 +34,12 @@ export async function findMissingTemporalWorkerPermissions(
   skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const { aws, context, caller, onWorker } = doctor;
-  const place = { region: context.aws.region, accountId: caller.accountId, ...context.store };
+  const place = {
+    region: context.aws.region,
+    accountId: caller.accountId,
+    ...context.store,
+    payloadKmsKeys: payloadKmsKeysOf(context),
+  };
   const statements = workerPolicy(host, place).Statement;
   const named = context.aws.roles?.[host];
   const canAssume = named === undefined || (await mayAssume(context, host));

@@ -2,6 +2,7 @@
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { withDecodedActivities } from '../../connections/payloads/pending-activities.ts';
 import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
 
@@ -29,9 +30,10 @@ export async function describeWorkflow(
     runId === undefined ? parseOperationName(name) : { workflowId: name, run: undefined };
   try {
     const found = await client.workflow.getHandle(workflowId, runId).describe();
-    if (run === undefined || operationIdOfRun(found) === name) return found;
+    if (run === undefined || operationIdOfRun(found) === name)
+      return await withDecodedActivities(client, found);
     const earlier = await earlierRun(client, workflowId, name);
-    if (earlier !== undefined) return await client.workflow.getHandle(workflowId, earlier).describe();
+    if (earlier !== undefined) return await describeWorkflow(client, workflowId, earlier);
   } catch (error) {
     if (!(error instanceof WorkflowNotFoundError)) throw error;
   }
@@ -71,7 +73,10 @@ async function describeByDeprecatedId(
   const currentId = id.replaceAll('.', '-');
   for (const workflowId of [currentId, id]) {
     try {
-      const found = await client.workflow.getHandle(workflowId).describe();
+      const found = await withDecodedActivities(
+        client,
+        await client.workflow.getHandle(workflowId).describe(),
+      );
       if (workflowId === currentId) printDeprecationWarning(`operation id "${id}": use "${currentId}"`);
       return found;
     } catch (error) {

@@ -1,7 +1,8 @@
 /** Reads an operation's status and steps from its queries, its memo, and its pending activities and children. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
-import { DefaultFailureConverter, defaultPayloadConverter } from '@temporalio/common';
+import { defaultPayloadConverter } from '@temporalio/common';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { failureConverter } from '../../connections/payloads/failure-converter.ts';
 import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -189,8 +190,6 @@ const childLines = ({ operation, headline, question }: Explanation): string[] =>
     : [`answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`]),
 ];
 
-const failures = new DefaultFailureConverter();
-
 type Description = Pick<WorkflowExecutionDescription, 'raw'>;
 type Pending = NonNullable<Description['raw']['pendingActivities']>[number];
 type Time = Pending['scheduledTime'];
@@ -229,7 +228,7 @@ function retryOf(pending: Pending): ActivityRetry[] {
       activity: activityType?.name ?? 'an activity',
       attempt: attempt ?? 1,
       type: lastFailure.applicationFailureInfo?.type || 'Failed',
-      error: reasonOf(failures.failureToError(lastFailure, defaultPayloadConverter)),
+      error: reasonOf(failureConverter.failureToError(lastFailure, defaultPayloadConverter)),
       ...(since > 0 ? { since: isoOf(since), until: isoOf(until) } : {}),
       ...(next > 0 ? { next: isoOf(next) } : {}),
     },

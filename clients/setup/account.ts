@@ -12,6 +12,7 @@ import {
   type StackTemplate,
 } from '../../domain/iam/account-stack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
+import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { getCallerIdentity } from '../account.ts';
 import { findHostedZoneId } from '../delegation.ts';
@@ -74,6 +75,7 @@ export async function planAccountSetup(
   );
   const template = accountStackTemplate({
     ...context.store,
+    payloadKmsKeys: payloadKmsKeysOf(context),
     region: context.aws.region,
     accountId,
     domain,

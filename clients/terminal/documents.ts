@@ -2,6 +2,7 @@
  * The documents that commands print with `--json`, keyed by `format`. The version number increases when a field is removed
  * or changes its meaning; fields may be added at any time. `node schema/generate.ts` generates `docs/json.md` from this file.
  */
+import type { PayloadKeySettings } from '../../domain/payload-encryption.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { Login } from '../../domain/access.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
@@ -247,6 +248,10 @@ export interface Documents {
   'notified/1': { readonly receivers: readonly { readonly name: string; readonly error?: string }[] };
   /** `dashboard`: printed when the server is listening. The server stops when the command exits. */
   'dashboard/1': { readonly url: string };
+  /** `codec-server`: printed when the server is listening. The server stops when the command exits. */
+  'codec-server/1': { readonly url: string };
+  /** `payload-key`: the new key's entry for `payloadEncryption.keys` in a context. It holds no secret. */
+  'payload-key/1': { readonly key: PayloadKeySettings };
   /** `completion`: the completion script for the given shell. */
   'completion/1': { readonly shell: string; readonly script: string };
   /** `aws policy`: IAM policies by worker role. */

@@ -49,6 +49,7 @@ function unredactedReason(error: unknown): string {
   if (Array.isArray(errors) && errors.length > 0) return [...new Set(errors.map(reasonOf))].join('; ');
   return (
     missingOnBorder(message) ??
+    encryptedForKeylessWorker(message) ??
     awsReason(error) ??
     kubernetesReason(error) ??
     grpcReason(error) ??
@@ -69,6 +70,12 @@ function missingOnBorder(message: string): string | undefined {
   if (activity === undefined || !message.includes('"etcd.snapshot"')) return undefined;
   return `the zone's border is too old: it lacks the activity "${activity}". Run "zonewright migrate ZONE"`;
 }
+
+/** Rewords the SDK's error for an encrypted task that reached a worker without a codec. */
+const encryptedForKeylessWorker = (message: string): string | undefined =>
+  /^Failed to parse .*Unknown encoding: binary\/encrypted/.test(message)
+    ? 'the task is encrypted, and its Temporal worker cannot decrypt it: the worker or the zone proxy is older than 0.3.0, or the border connects to Temporal without the zone proxy'
+    : undefined;
 
 /** The previous attempt's error, if the deadline ended a running attempt. The SDK sets no `cause` on a timeout. */
 const lastReason = ({ timeoutType, failure }: Thrown): string | undefined =>

@@ -5,7 +5,7 @@
  */
 import { workerRoleName } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
-import { IAM_POLICY_NAMES, WORKER_ROLES } from '../aws/worker-roles.ts';
+import { iamPolicyNamesFor, workerRolesFor } from '../aws/worker-roles.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
 import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
 
@@ -152,20 +152,20 @@ const logicalName = (name: string): string =>
 
 const policies = (spec: AccountSpec): Record<string, StackResource> =>
   Object.fromEntries(
-    IAM_POLICY_NAMES.flatMap((host) => Object.entries(managedPolicies(host, spec))).map(
-      ([name, PolicyDocument]): [string, StackResource] => [
+    iamPolicyNamesFor(spec.payloadKmsKeys)
+      .flatMap((host) => Object.entries(managedPolicies(host, spec)))
+      .map(([name, PolicyDocument]): [string, StackResource] => [
         `${logicalName(name)}Policy`,
         {
           Type: 'AWS::IAM::ManagedPolicy',
           Properties: { ManagedPolicyName: name, Path: '/zonewright/', PolicyDocument },
         },
-      ],
-    ),
+      ]),
   );
 
 const roles = (spec: AccountSpec): Record<string, StackResource> =>
   Object.fromEntries(
-    WORKER_ROLES.flatMap((host): [string, StackResource][] => {
+    workerRolesFor(spec.payloadKmsKeys).flatMap((host): [string, StackResource][] => {
       const name = logicalName(host);
       const trust = (Principal: object) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' });
       const others = trust({ AWS: { Ref: TRUSTED_ARNS_PARAMETER } });

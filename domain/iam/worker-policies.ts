@@ -7,6 +7,7 @@ import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { TAG_RESTRICTED_ACTIONS, type IamPolicyName } from '../aws/worker-roles.ts';
 import type { ReplicaSettings } from '../context.ts';
+import { PAYLOAD_KEY_ENCRYPTION_CONTEXT } from '../payload-encryption.ts';
 import { kinds, PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../resources/index.ts';
 import { BALANCER_PREFIX } from '../resources/load-balancer.ts';
 import { SECRETS_KMS_KEY_ALIAS, storeKmsPolicyStatement } from '../store/keys.ts';
@@ -40,14 +41,24 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
     Version: '2012-10-17',
     Statement: [
       ...allowed,
-      storeKmsPolicyStatement(place),
+      ...(host === 'workflows' ? [] : [storeKmsPolicyStatement(place)]),
       ...(host === 'zone'
         ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
         : []),
       ...(host === 'aws' ? [tagsAtCreation(place), ebsKmsPolicyStatement(place)] : []),
       ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place) : []),
+      ...(host === 'zone' ? [] : payloadKeyStatements(place)),
     ],
   };
+}
+
+/** Allows decrypting the payload keys, and nothing else that the same KMS keys protect. */
+function payloadKeyStatements({ payloadKmsKeys = [] }: PolicyAccountContext): PolicyStatement[] {
+  if (payloadKmsKeys.length === 0) return [];
+  const StringEquals = { 'kms:EncryptionContext:purpose': PAYLOAD_KEY_ENCRYPTION_CONTEXT.purpose };
+  return [
+    { Effect: 'Allow', Action: ['kms:Decrypt'], Resource: payloadKmsKeys, Condition: { StringEquals } },
+  ];
 }
 
 /** IAM's limit for a managed policy, in characters without white space. */
@@ -98,6 +109,7 @@ const FOLDERS: Readonly<Record<IamPolicyName, readonly string[]>> = {
   pki: ['zones/*', 'machines/*', 'secrets/*', 'approvals/*'],
   keeper: ['zones/*/fence.json'],
   'zone-proxy': ['zones/*/pki/kubernetes/certificate.pem'],
+  workflows: [],
   zone: ['*'],
 };
 
@@ -126,6 +138,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
   pki: ['s3:ListBucket'],
   keeper: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucket'],
   'zone-proxy': ['s3:GetObject', 's3:ListBucket'],
+  workflows: [],
   zone: [
     's3:GetObject',
     's3:GetObjectVersion',
@@ -146,6 +159,8 @@ export interface PolicyAccountContext {
   readonly accountId: string;
   readonly bucket: string;
   readonly replica?: ReplicaSettings | undefined;
+  /** The ARNs of the KMS keys that protect the payload keys. */
+  readonly payloadKmsKeys?: readonly string[];
 }
 
 export interface PolicyResourceScope {

@@ -8,9 +8,12 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { promisify } from 'node:util';
+import { EncryptionCodec, UnreadablePayload } from '../../connections/payloads/codec.ts';
+import { writeLog } from '../log.ts';
 import { ALLOWED_TEMPORAL_CALLS, type TemporalCallFilter, type ZoneProxyCaller } from './calls.ts';
 import { ZoneCertificateProvider, type ZoneCaCertificates, type ServerIdentity } from './door.ts';
 import { TaskTokenSecrets } from './identity.ts';
+import { decryptTask, encryptRequest, retryRequest } from './payloads.ts';
 
 export interface ZoneProxyOptions {
   /** The address to listen on, as `host:port`. */
@@ -20,6 +23,8 @@ export interface ZoneProxyOptions {
   readonly temporal: Client;
   readonly namespace: string;
   readonly apiKey?: string | undefined;
+  /** Decrypts the borders' tasks and encrypts their results (default: no keys). */
+  readonly codec?: EncryptionCodec;
 }
 
 export interface ZoneProxy {
@@ -31,6 +36,8 @@ export interface ZoneProxy {
 }
 
 const SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
+const POLL = 'PollActivityTaskQueue';
+const EMPTY = Buffer.alloc(0);
 /** The request headers that are forwarded to Temporal. All others are dropped. */
 const FORWARDED_HEADERS = [
   'client-name',
@@ -89,12 +96,13 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
 
 function forward(
   name: string,
-  { request, response = passThrough }: TemporalCallFilter,
+  filter: TemporalCallFilter,
   certificates: ZoneCertificateProvider,
   secrets: TaskTokenSecrets,
-  { temporal, namespace, apiKey }: ZoneProxyOptions,
+  options: ZoneProxyOptions,
 ): handleUnaryCall<Buffer, Buffer> {
-  return (call, answer) => {
+  const { namespace, codec = new EncryptionCodec('') } = options;
+  async function relay(call: ServerUnaryCall<Buffer, Buffer>): Promise<Buffer> {
     const zone = certificates.zoneOf(call.getAuthContext()?.sslPeerCertificate);
     const caller: ZoneProxyCaller = {
       zone: zone ?? '',
@@ -102,22 +110,58 @@ function forward(
       secret: secrets.current,
       accepted: secrets.accepted,
     };
-    const allowed = zone === undefined ? undefined : request(call.request, caller);
-    if (allowed === undefined)
-      return answer({
-        code: status.PERMISSION_DENIED,
-        details: `Cannot ${name}: a border may only use the task queue of its own zone`,
-      });
-    const metadata = metadataOf(call, namespace, apiKey);
-    const options = { deadline: call.getDeadline() };
-    const passed = temporal.makeUnaryRequest(
-      ...([SERVICE + name, passThrough, passThrough, allowed, metadata, options] as const),
-      (error: ServiceError | null, bytes?: Buffer) =>
-        error ? answer(error) : answer(null, response(bytes ?? Buffer.alloc(0), caller)),
+    const allowed = zone === undefined ? undefined : filter.request(call.request, caller);
+    if (allowed === undefined) throw refusal(name, 'a border may only use the task queue of its own zone');
+    const request = await encryptRequest(name, allowed, codec);
+    if (request === undefined) throw refusal(name, 'a border must not send encrypted payloads');
+    const send = senderFor(call, options);
+    const received = await send(name, request);
+    const response = name === POLL ? await decryptOrRetry(received, codec, namespace, send) : received;
+    return filter.response?.(response, caller) ?? response;
+  }
+  return (call, answer) =>
+    void relay(call).then(
+      (response) => answer(null, response),
+      (error: ServiceError) => answer(error),
     );
-    // If the border cancels its call, cancel the call to Temporal too. A task delivered to it would be lost until timeout.
-    call.on('cancelled', () => passed.cancel());
-  };
+}
+
+const refusal = (method: string, reason: string): Error =>
+  Object.assign(new Error(`Cannot ${method}: ${reason}`), { code: status.PERMISSION_DENIED });
+
+type Sender = (method: string, request: Buffer) => Promise<Buffer>;
+
+/** Returns a function that calls Temporal on behalf of a border's call. */
+const senderFor =
+  (call: ServerUnaryCall<Buffer, Buffer>, { temporal, namespace, apiKey }: ZoneProxyOptions): Sender =>
+  (method, request) =>
+    new Promise((resolve, reject) => {
+      const metadata = metadataOf(call, namespace, apiKey);
+      const options = { deadline: call.getDeadline() };
+      const passed = temporal.makeUnaryRequest(
+        ...([SERVICE + method, passThrough, passThrough, request, metadata, options] as const),
+        (error: ServiceError | null, bytes?: Buffer) => (error ? reject(error) : resolve(bytes ?? EMPTY)),
+      );
+      // If the border cancels its call, cancel the call to Temporal too. A task delivered to it would be lost until timeout.
+      call.on('cancelled', () => passed.cancel());
+    });
+
+/** Decrypts a task. If that is impossible, returns the task to Temporal for a retry, and the border gets an empty poll. */
+async function decryptOrRetry(
+  task: Buffer,
+  codec: EncryptionCodec,
+  namespace: string,
+  send: Sender,
+): Promise<Buffer> {
+  try {
+    return await decryptTask(task, codec);
+  } catch (error) {
+    if (!(error instanceof UnreadablePayload)) throw error;
+    writeLog({ level: 'WARN', message: 'cannot hand a task to a border', error: error.message });
+    const reason = `The zone proxy cannot hand this task to the border. ${error.message}`;
+    await send('RespondActivityTaskFailed', retryRequest(task, namespace, reason));
+    return EMPTY;
+  }
 }
 
 function metadataOf(

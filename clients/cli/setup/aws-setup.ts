@@ -4,7 +4,8 @@ import { stringify } from 'yaml';
 import type { AwsClients } from '../../../connections/aws.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
 import { permissionsBoundaryArn, workerRoleArn } from '../../../domain/aws/account-names.ts';
-import { WORKER_ROLES } from '../../../domain/aws/worker-roles.ts';
+import { workerRolesFor } from '../../../domain/aws/worker-roles.ts';
+import { payloadKmsKeysOf } from '../../../domain/payload-encryption.ts';
 import { zoneFileLines } from '../../../domain/resources/dns-records.ts';
 import { delegationRecord } from '../../../domain/zone/dns/delegation.ts';
 import type { ChangeSet } from '../../setup/change-set.ts';
@@ -149,13 +150,15 @@ const lineOf = ({
 
 /** Formats the user's next steps. They include the `aws.roles` setting only if a principal can assume those roles. */
 function nextSteps(
-  { aws: { region }, environment }: ZonewrightContext,
+  context: ZonewrightContext,
   accountId: string,
   servers: string[],
   trusted: readonly string[],
 ): string {
-  const place = { region, accountId };
-  const roles = Object.fromEntries(WORKER_ROLES.map((host) => [host, workerRoleArn(host, place)]));
+  const { environment } = context;
+  const place = { region: context.aws.region, accountId };
+  const hosts = workerRolesFor(payloadKmsKeysOf(context));
+  const roles = Object.fromEntries(hosts.map((host) => [host, workerRoleArn(host, place)]));
   const settings = stringify({
     aws: { permissionsBoundary: permissionsBoundaryArn(place), ...(trusted.length > 0 && { roles }) },
   });

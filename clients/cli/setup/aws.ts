@@ -1,7 +1,8 @@
 /** `zonewright aws`: sets up an AWS account and prints the IAM policies. */
 import { Option } from 'commander';
+import { ClientError, EXIT } from '../../../connections/errors.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { IAM_POLICY_NAMES, type IamPolicyName } from '../../../domain/aws/worker-roles.ts';
+import { ALL_WORKER_ROLES, iamPolicyNamesFor, type IamPolicyName } from '../../../domain/aws/worker-roles.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { AwsSetupOptions } from './aws-setup.ts';
 
@@ -13,7 +14,7 @@ export function addAwsCommands(program: CliCommand): void {
       new Option(
         '--host <host>',
         'only the policies of this Temporal worker role; "zone" is the permissions boundary of zone machines',
-      ).choices(IAM_POLICY_NAMES),
+      ).choices([...ALL_WORKER_ROLES, 'zone']),
     )
     .description('print the IAM policies that the Temporal workers need, as JSON')
     .example('aws policy --host aws')
@@ -50,15 +51,23 @@ async function policy(output: Output, { host }: { readonly host?: IamPolicyName 
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { managedPolicies } = await import('../../../domain/iam/worker-policies.ts');
+  const { payloadKmsKeysOf } = await import('../../../domain/payload-encryption.ts');
   const context = loadContext();
+  const payloadKmsKeys = payloadKmsKeysOf(context);
+  const names = iamPolicyNamesFor(payloadKmsKeys);
+  if (host !== undefined && !names.includes(host))
+    throw new ClientError(
+      EXIT.usage,
+      `The "${host}" worker needs no IAM policy: context "${context.name}" has no payload key in KMS`,
+    );
   const { Account: accountId = '' } = await withAws(context, ({ sts }) =>
     sts.send(new GetCallerIdentityCommand({})),
   );
-  const place = { region: context.aws.region, accountId, ...context.store };
+  const place = { region: context.aws.region, accountId, ...context.store, payloadKmsKeys };
   const policies = Object.fromEntries(
-    IAM_POLICY_NAMES.filter((one) => host === undefined || one === host).flatMap((one) =>
-      Object.entries(managedPolicies(one, place)),
-    ),
+    names
+      .filter((one) => host === undefined || one === host)
+      .flatMap((one) => Object.entries(managedPolicies(one, place))),
   );
   const shown = host === undefined || Object.keys(policies).length > 1 ? policies : policies[host];
   output.result({ format: 'policies/1', policies }, JSON.stringify(shown, null, 2));

@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { WORKER_ROLES, type WorkerRole } from '../../../domain/aws/worker-roles.ts';
+import { ALL_WORKER_ROLES, workerRolesFor, type WorkerRole } from '../../../domain/aws/worker-roles.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 
 export function addDoctorCommand(program: CliCommand): void {
@@ -11,7 +11,7 @@ export function addDoctorCommand(program: CliCommand): void {
     .argument('[file]', "also check that the account's quotas allow the zone in this zone file")
     .addOption(
       new Option('--host <host>', 'check only the permissions of this Temporal worker role').choices(
-        WORKER_ROLES,
+        ALL_WORKER_ROLES,
       ),
     )
     .description('check the AWS account, DNS and Temporal, and list what is missing')
@@ -26,8 +26,10 @@ async function runChecks(
 ): Promise<ExitCode> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { runDoctorChecks } = await import('../../doctor/doctor.ts');
-  const roles = host === undefined ? WORKER_ROLES : [host];
-  const diagnosis = await runDoctorChecks(loadContext(), { roles, file, onWorker: host !== undefined });
+  const { payloadKmsKeysOf } = await import('../../../domain/payload-encryption.ts');
+  const context = loadContext();
+  const roles = host === undefined ? workerRolesFor(payloadKmsKeysOf(context)) : [host];
+  const diagnosis = await runDoctorChecks(context, { roles, file, onWorker: host !== undefined });
   const { caller, checks, shortfalls, skipped } = diagnosis;
   const good = (name: string): string =>
     skipped.some(({ check }) => check === name) ? 'not fully checked' : 'good';

@@ -261,6 +261,7 @@ interface Input {
   readonly TargetKeyId?: string;
   readonly AliasName?: string;
   readonly CiphertextBlob?: string;
+  readonly EncryptionContext?: Readonly<Record<string, string>>;
   readonly Tags?: readonly { readonly TagKey: string }[];
 }
 
@@ -298,7 +299,11 @@ async function kmsPermissions(
   if (given.startsWith('alias/') && Aliases.every(({ AliasName }) => AliasName !== given)) return [];
   const id = Aliases.find(({ AliasName }) => AliasName === given)?.TargetKeyId ?? given;
   const aliases = Aliases.filter(({ TargetKeyId }) => TargetKeyId === id).map(({ AliasName }) => AliasName);
-  const context = aliases.length === 0 ? {} : { 'kms:ResourceAliases': aliases };
+  const pairs = Object.entries(input.EncryptionContext ?? {});
+  const context = {
+    ...(aliases.length === 0 ? {} : { 'kms:ResourceAliases': aliases }),
+    ...Object.fromEntries(pairs.map(([name, value]) => [`kms:EncryptionContext:${name}`, value])),
+  };
   const { AliasName } = input;
   return [
     { action, resource: id === '' ? '*' : arn(`key/${id}`), context },
