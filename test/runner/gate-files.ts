@@ -44,6 +44,7 @@ export const GATE_FILES = {
     'test/cli/restore-objects.test.ts': 1.5,
     'test/cli/temporal-ui.test.ts': 0.8,
     'test/cli/zone-show.test.ts': 0.8,
+    'test/payloads/encryption.test.ts': 2,
     'test/decisions/bounded.test.ts': 0.8,
     'test/decisions/encrypt-secrets.test.ts': 0.5,
     'test/decisions/node-replace.test.ts': 0.8,
