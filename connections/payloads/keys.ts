@@ -70,7 +70,7 @@ async function decryptKey(
   { kmsKey: KeyId = '', encryptedKey = '' }: PayloadKeySettings,
   role: WorkerRole | undefined,
 ): Promise<Buffer> {
-  const request = JSON.stringify([context.aws, role, KeyId, encryptedKey]);
+  const request = `${KeyId} ${encryptedKey}`;
   const known = decrypted.get(request);
   if (known !== undefined) return known;
   const { Plaintext } = await withKms(context, KeyId, role, (kms, { DecryptCommand }) =>

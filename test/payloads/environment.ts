@@ -84,7 +84,7 @@ export class EncryptionEnvironment {
       bucket: BUCKET,
       payloadKmsKeys: [KeyMetadata?.Arn ?? ''],
     };
-    await createIamRolesForTemporalWorkers(this.cloud.aws, place);
+    await createIamRolesForTemporalWorkers(structuredClone(this.cloud.aws), place);
     this.#roles = workerRoleArns(place);
     mkdirSync(join(this.home, 'contexts'));
     createZoneProxyCertificate(this.home, '127.0.0.1');
