@@ -38,6 +38,8 @@ export const KMS_ALIAS = 'alias/zonewright-payloads';
 export const BUCKET = zoneFacts().bucket;
 const DOMAIN = 'zone03.prod.example.com';
 
+const SHORT_WAITS = { ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '200', ZONEWRIGHT_POLL_MS: '200' };
+
 type Stop = () => Promise<unknown>;
 
 export class EncryptionEnvironment {
@@ -142,7 +144,7 @@ export class EncryptionEnvironment {
 
   async restartWorkers(keys?: PayloadEncryptionSettings): Promise<void> {
     await this.#worker?.stop();
-    this.#worker = await startWorker([], this.writeContext('workers', keys));
+    this.#worker = await startWorker([], { ...SHORT_WAITS, ...this.writeContext('workers', keys) });
   }
 
   async restartProxy(keys?: PayloadEncryptionSettings): Promise<void> {
