@@ -10,9 +10,11 @@ export const ENCRYPTED_ENCODING = 'binary/encrypted';
 /** The global variable by which a worker tells its workflows to encrypt the messages of failures. */
 export const ENCRYPTS_FAILURES_GLOBAL = '__zonewrightEncryptsFailures';
 
+export const KEY_ID_PATTERN = /^key-[\da-f]{12}$/;
+
 const keyId = z
   .string()
-  .regex(/^key-[\da-f]{12}$/, 'a key id as "zonewright payload-key" prints it, e.g. "key-3f9a61c07b2e"');
+  .regex(KEY_ID_PATTERN, 'a key id as "zonewright payload-key" prints it, e.g. "key-3f9a61c07b2e"');
 
 const payloadKeySchema = z
   .strictObject({

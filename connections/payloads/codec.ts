@@ -8,8 +8,7 @@
 import type { Payload, PayloadCodec } from '@temporalio/common';
 import protos from '@temporalio/proto';
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
-import { ENCRYPTED_ENCODING } from '../../domain/payload-encryption.ts';
-import { printable } from '../../domain/text/printable.ts';
+import { ENCRYPTED_ENCODING, KEY_ID_PATTERN } from '../../domain/payload-encryption.ts';
 import { ClientError, EXIT } from '../errors.ts';
 
 const { Payload: PayloadMessage } = protos.temporal.api.common.v1;
@@ -31,8 +30,10 @@ export class UnreadablePayload extends ClientError {
 const metadataText = ({ metadata }: Payload, name: string): string =>
   Buffer.from(metadata?.[name] ?? []).toString();
 
+/** False for the payload of another codec that uses the same encoding name: no key of a context could decrypt it. */
 export const isEncrypted = (payload: Payload): boolean =>
-  metadataText(payload, 'encoding') === ENCRYPTED_ENCODING;
+  metadataText(payload, 'encoding') === ENCRYPTED_ENCODING &&
+  KEY_ID_PATTERN.test(metadataText(payload, KEY_ID));
 
 /** A codec without keys is valid: it changes nothing, and explains an encrypted payload that it meets. */
 export class EncryptionCodec implements PayloadCodec {
@@ -91,7 +92,7 @@ export class EncryptionCodec implements PayloadCodec {
     const key = this.#keys.get(id);
     if (key !== undefined) return key;
     throw new UnreadablePayload(
-      `its key "${printable(id)}" is not in "payloadEncryption.keys" of context "${this.#contextName}"`,
+      `its key "${id}" is not in "payloadEncryption.keys" of context "${this.#contextName}"`,
     );
   }
 }

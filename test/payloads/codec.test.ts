@@ -50,6 +50,11 @@ test('decrypts the payloads of every key, and passes plain payloads through', as
   assert.deepEqual(await new EncryptionCodec('prod', KEYS).encode([plain]), [plain]);
 });
 
+test("leaves another codec's payload alone, so that a workflow can refuse such a signal", async () => {
+  const metadata = { encoding: Buffer.from('binary/encrypted'), 'encryption-key-id': Buffer.from('theirs') };
+  assert.deepEqual(await codec.decode([{ metadata }]), [{ metadata }]);
+});
+
 test('still decrypts a payload in the first stored format', async () => {
   const metadata = { encoding: Buffer.from('binary/encrypted'), 'encryption-key-id': Buffer.from(NEW) };
   const data = Buffer.from(
@@ -171,8 +176,8 @@ test('the codec server encodes and decodes, and explains a bad request', async (
   const encoded = await send('/encode', {}, JSON.stringify({ payloads }));
   assert.ok(encoded.body.includes(btoa('binary/encrypted')));
   assert.deepEqual(JSON.parse((await send('/decode', {}, encoded.body)).body), { payloads });
-  const unknownKey = await send('/decode', {}, encoded.body.replaceAll(btoa(NEW), btoa('key-other')));
-  assert.match(`${unknownKey.status} ${unknownKey.body}`, /^400 .*"key-other" is not in/);
+  const unknownKey = await send('/decode', {}, encoded.body.replaceAll(btoa(NEW), btoa('key-00000000000c')));
+  assert.match(`${unknownKey.status} ${unknownKey.body}`, /^400 .*"key-00000000000c" is not in/);
   for (const body of ['', '[]', '{"payloads":[1]}'])
     assert.equal((await send('/decode', {}, body)).status, 400);
   assert.equal((await send('/other')).status, 404);
