@@ -290,17 +290,18 @@ test('only a second person can approve; forged, expired, replayed and own approv
 
 test('unsigned signals and updates can pause and abort, but not resume or approve', async () => {
   const handle = await wipe('zone03', {}, { by: 'alice' });
-  await waitForQuestion({ handle });
+  const question = await waitForQuestion({ handle });
   await handle.signal('approve', { actor: 'bob' });
   await handle.signal('pause');
   await handle.signal('resume');
-  await waitForExplanation({ handle }, ({ paused }) => paused !== undefined);
-  const { refusedSignals = [], question } = await waitForExplanation(
-    { handle },
-    (seen) => seen.refusedSignals?.length === 2,
+  await eventually(
+    () => handle.query<{ currentDetails: string }>('__temporal_workflow_metadata'),
+    ({ currentDetails }) => currentDetails.match(/requires a proof of who sends this/g)?.length === 2,
   );
-  for (const { reason } of refusedSignals) assert.match(reason, /requires a proof/);
-  assert.ok(question);
+  assert.deepEqual(
+    (await waitForExplanation({ handle }, ({ paused }) => paused !== undefined)).question,
+    question,
+  );
   assert.match(await refusal(sendAs(handle, 'carol', 'resume')), /does not let carol start or approve/);
   const resume = await signed(handle, 'alice', 'resume');
   assert.equal(await send(handle, resume), 'resumed');
@@ -336,6 +337,11 @@ test('a start that is not proven or not permitted is refused before anything is 
       ['record.write'],
     );
   }
+  assert.match(
+    await failure(start('WipeZone', { zone: 'zone04' })),
+    /requires a proof/,
+    'a hand-written input',
+  );
   const asWatch = start('CheckDrift', { ...common, zone: 'zone04', actor: 'watch:zone04' });
   assert.match(await failure(asWatch), /requires a proof/);
 });
@@ -381,7 +387,7 @@ test('one approval covers the next run and the child, and the policy holds in th
   await sendAs(handle, 'bob', 'approve');
   await waitForExplanation({ handle }, ({ question }) => question?.id === 'soaked');
   assert.match(
-    await refusal(send(handle, { control: 'continue', args: { actor: 'bob' } })),
+    await refusal(send(handle, { control: 'continue', args: { question: 'soaked' } })),
     /requires a proof/,
   );
   await sendAs(handle, 'alice', 'continue');
@@ -431,6 +437,29 @@ test('without the pki worker, a signed abort still applies, unverified', async (
   await waitForExplanation({ handle: waiting }, ({ headline }) => headline.includes('the pki worker'));
   await waiting.signal('abort');
   assert.match(await failure(waiting), /^Aborted/);
+});
+
+test('without a policy, a proof is ignored and every actor is recorded as unverified', async () => {
+  const taskQueue = 'toys-without-policy';
+  const workflowBundle = await toyBundle('test/workflows/toys-approvals.ts');
+  const connection = temporal.nativeConnection;
+  const worker = await Worker.create({
+    connection,
+    taskQueue,
+    workflowBundle,
+    ...workflowWorkerActivities(),
+  });
+  await worker.runUntil(async () => {
+    const handle = await start('DestroyZone', { ...common, zone: 'zone03' }, { by: 'alice', taskQueue });
+    await sendAs(handle, 'alice', 'approve', 'bob');
+    await handle.result();
+    assert.partialDeepStrictEqual(await recordOf(handle), {
+      input: { actor: 'claimed-name' },
+      verified: false,
+      approvedBy: { actor: 'bob', verified: false },
+    });
+    assert.deepEqual(await scheduledActivities(handle), ['record.write']);
+  });
 });
 
 /** Starts a schedule's operation now, and returns its handle. */
