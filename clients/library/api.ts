@@ -119,7 +119,13 @@ export interface Status {
   /** One line that says what the operation is doing, or why it failed. */
   readonly headline: string;
   readonly paused: boolean;
-  readonly waits: readonly { readonly what: string; readonly since: string; readonly until?: string }[];
+  readonly waits: readonly {
+    readonly what: string;
+    readonly since: string;
+    readonly until?: string;
+    /** The id of the child operation that is awaited. */
+    readonly child?: string;
+  }[];
   readonly question?: Question;
   /** The questions that have been answered, oldest first. */
   readonly decisions: readonly {
@@ -140,6 +146,8 @@ export interface Question {
   /** The choice that applies if there is no answer by the deadline. */
   readonly default: string;
   readonly deadline: string;
+  /** The plan to approve, if the operation was started from a hand-written input. */
+  readonly plan?: string;
 }
 
 export interface Step {

@@ -103,7 +103,7 @@ function changeReporter(
     if (isNew('status', [state, headline, ...unpolled].join('\n')))
       run(() => onStatus?.(publicStatus(explanation, unpolled)));
     if (question !== undefined && isNew(`question ${question.id}`, question.askedAt))
-      run(() => onQuestion?.(publicQuestion(question)));
+      run(() => onQuestion?.(publicQuestion(question, explanation)));
   };
 }
 
@@ -124,12 +124,13 @@ function publicStatus(explanation: Explanation, unpolled: readonly string[]): St
     state,
     headline,
     paused: paused !== undefined,
-    waits: explanation.waits.map(({ what, since, until }) => ({
+    waits: explanation.waits.map(({ what, since, until, child }) => ({
       what,
       since,
       ...(until === undefined ? {} : { until }),
+      ...(child === undefined ? {} : { child }),
     })),
-    ...(question === undefined ? {} : { question: publicQuestion(question) }),
+    ...(question === undefined ? {} : { question: publicQuestion(question, explanation) }),
     decisions: explanation.decisions.map((decision) => ({
       question: decision.question,
       choice: decision.choice,
@@ -141,10 +142,11 @@ function publicStatus(explanation: Explanation, unpolled: readonly string[]): St
   };
 }
 
-const publicQuestion = (question: OperationQuestion): Question => ({
+const publicQuestion = (question: OperationQuestion, { plan }: Explanation): Question => ({
   id: question.id,
   text: question.text,
   choices: question.choices,
   default: question.default,
   deadline: question.deadline,
+  ...(plan === undefined ? {} : { plan }),
 });
