@@ -5,6 +5,8 @@ import {
   WorkflowUpdateRPCTimeoutOrCancelledError,
   type Client,
   type WorkflowExecutionDescription,
+  type WorkflowHandle,
+  type WorkflowUpdateHandle,
 } from '@temporalio/client';
 import { ClientError, EXIT, type ClientErrorOptions } from '../../connections/errors.ts';
 import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
@@ -31,6 +33,8 @@ export interface ControlRequest {
 
 /** Timeout for an update that a Temporal worker has picked up. The worker might have to replay a long history first. */
 const REPLAY_TIMEOUT_MS = 12_000;
+/** Timeout for an accepted update. It is longer than the operation waits for the pki worker to verify a proof. */
+const RESULT_TIMEOUT_MS = 30_000;
 /** `PENDING_WORKFLOW_TASK_STATE_STARTED` in Temporal's API: a worker is processing the workflow task. */
 const STARTED = 2;
 
@@ -57,25 +61,37 @@ export async function controlOperation(
   const unsigned = { actor: currentUserIdentity(), ...withRedactedReason(request) };
   const { proof, problem } = await signIfWanted(client, operation, control, unsigned);
   const args: [object] = [proof === undefined ? unsigned : { ...unsigned, proof }];
-  const send = (timeoutMs: number): Promise<string> =>
-    client.withDeadline(Date.now() + timeoutMs, () =>
-      handle.executeUpdate<string, [object]>(control, { args, updateId }),
-    );
+  let update: WorkflowUpdateHandle<string> | undefined;
   try {
-    return await send(TASK_PICKUP_MS).catch(async (error: unknown) => {
-      const isProcessing =
-        isUpdateTimeout(error) &&
-        Number((await handle.describe()).raw.pendingWorkflowTask?.state) === STARTED;
-      if (!isProcessing) throw error;
-      return send(REPLAY_TIMEOUT_MS);
-    });
+    update = await sendUntilAccepted(client, handle, control, { args, updateId });
+    return await client.withDeadline(Date.now() + RESULT_TIMEOUT_MS, update.result.bind(update));
   } catch (error) {
     if (error instanceof WorkflowUpdateFailedError)
       throw new ClientError(EXIT.refused, error.cause?.message ?? error.message, unsignedAdvice(problem));
     if (error instanceof WorkflowNotFoundError)
       throw new ClientError(EXIT.refused, `Cannot ${control} "${name}": it has ended`);
-    throw isUpdateTimeout(error) ? queuedError(control, name, operation) : error;
+    if (!isUpdateTimeout(error)) throw error;
+    throw update === undefined ? queuedError(control, name, operation) : unfinishedError(control, name);
   }
+}
+
+/** Sends an update, and waits until the operation's validator has accepted or rejected it. */
+async function sendUntilAccepted(
+  client: Client,
+  handle: WorkflowHandle,
+  control: OperationControl,
+  options: { readonly args: [object]; readonly updateId: string },
+): Promise<WorkflowUpdateHandle<string>> {
+  const send = (timeoutMs: number): Promise<WorkflowUpdateHandle<string>> =>
+    client.withDeadline(Date.now() + timeoutMs, () =>
+      handle.startUpdate<string, [object]>(control, { ...options, waitForStage: 'ACCEPTED' }),
+    );
+  return send(TASK_PICKUP_MS).catch(async (error: unknown) => {
+    const isProcessing =
+      isUpdateTimeout(error) && Number((await handle.describe()).raw.pendingWorkflowTask?.state) === STARTED;
+    if (!isProcessing) throw error;
+    return send(REPLAY_TIMEOUT_MS);
+  });
 }
 
 /** Signs a control only for an operation under an approval policy. Other operations might not know the field. */
@@ -116,3 +132,8 @@ const queuedError = (
       expectation: `a running Temporal worker; the request applies when one starts (check with "zonewright op explain ${name}")`,
     },
   );
+
+const unfinishedError = (control: OperationControl, name: string): ClientError =>
+  new ClientError(EXIT.waiting, `"${name}" has received "${control}", but has not finished checking it`, {
+    expectation: `running Temporal workers; the request can still apply (check with "zonewright op explain ${name}")`,
+  });
