@@ -65,6 +65,7 @@ export const GATE_FILES = {
     'test/requests/url-credentials.test.ts': 0.2,
     'test/services/roll.test.ts': 1,
     'test/services/strategy.test.ts': 0.8,
+    'test/slack/approvals.test.ts': 0.7,
     'test/workers/hand-written-inputs.test.ts': 0.8,
     'test/workers/heartbeats.test.ts': 0.8,
     'test/workers/monitoring.test.ts': 0.8,
