@@ -100,6 +100,7 @@ export const GATE_FILES = {
     'test/zone/health.test.ts': 1,
     'test/zone/temporal-ui.test.ts': 1.5,
     'test/zone/service-roll.test.ts': 2.5,
+    'test/zone/slack.test.ts': 1.5,
     'test/zone/zero-loss.test.ts': 2,
     'test/zone/nodes.test.ts': 4,
     'test/zone/directors.test.ts': 4.5,
