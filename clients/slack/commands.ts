@@ -19,8 +19,8 @@ const CLI_ONLY_COMMANDS: ReadonlyMap<string, string> = new Map([
 /** Options that control the terminal's prompt and output. */
 const CLI_ONLY_OPTIONS: ReadonlySet<string> = new Set(['yes', 'wait', 'detach', 'json', 'svg', 'log']);
 
-/** Options that delete data or replace a schedule. They need a rule with `allowDestructive`. */
-const DESTRUCTIVE_OPTION = /^(withdraw|every|cron|keep-.*)$/;
+/** Options that replace a schedule or a zone's retention rules. */
+const SETTING_OPTION = /^(every|cron|keep-.*)$/;
 
 /** Placeholders of values that are local paths, such as `<zone-file>`. */
 const PATH_PLACEHOLDER = /file|folder|path|dir/;
@@ -124,10 +124,17 @@ export function optionText({ command, options }: ParsedCommand, name: string): s
   return value === undefined ? undefined : String(value);
 }
 
-export const hasDestructiveOption = ({ command, options }: ParsedCommand): boolean =>
-  command.options.some(
-    (option) => DESTRUCTIVE_OPTION.test(option.name()) && options[option.attributeName()] !== undefined,
-  );
+/** The names of the options that the user gave, and of those with a default. */
+const givenOptions = ({ command, options }: ParsedCommand): string[] =>
+  command.options.filter((one) => options[one.attributeName()] !== undefined).map((one) => one.name());
+
+/** The first given option that changes a setting in the zone store, where no workflow checks who asked for it. */
+export const settingOption = (parsed: ParsedCommand): string | undefined =>
+  givenOptions(parsed).find((name) => SETTING_OPTION.test(name));
+
+/** True if an option deletes data or replaces a schedule, and so needs a rule with `allowDestructive`. */
+export const hasDestructiveOption = (parsed: ParsedCommand): boolean =>
+  settingOption(parsed) !== undefined || givenOptions(parsed).includes('withdraw');
 
 /** Replaces every path that the user typed by a path in the bot's folders. @throws {ClientError} if there is none */
 export function withResolvedPaths(

@@ -4,7 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { readProofPublicKey } from '../../connections/proofs.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { cadenceText, type Cadence } from '../../domain/schedules.ts';
 import { ambiguousDurationWarning } from '../duration.ts';
@@ -21,6 +23,7 @@ import {
   hasDestructiveOption,
   optionText,
   parseCommand,
+  settingOption,
   withResolvedPaths,
   type ParsedCommand,
 } from './commands.ts';
@@ -153,6 +156,7 @@ export class SlackRequestHandler {
       // Superseding a roll aborts it.
       if (options['supersede'] === true) await this.#permissions.mustBeAllowed(user, 'decide', type);
     }
+    if (!isPlanOnly) await this.#assertNoPolicyBypass(parsed);
     const requester = { actor: slackUserIdentity(user), actorName: name, ...fields };
     return { text, requests, bake, requester, cadence, isPlanOnly, warnings };
   }
@@ -162,6 +166,22 @@ export class SlackRequestHandler {
     await Promise.any(
       command.types.map((type) => this.#permissions.mustBeAllowed(user, 'start', type)),
     ).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error));
+  }
+
+  /** The bot writes a setting with its own AWS identity, so the approval policy could not check the Slack user. */
+  async #assertNoPolicyBypass(parsed: ParsedCommand): Promise<void> {
+    const option = settingOption(parsed);
+    if (option === undefined) return;
+    const { context } = this.#session;
+    if ((await withAws(context, (aws) => readProofPublicKey(aws, context.store.bucket))) === undefined)
+      return;
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot use --${option} from Slack: the environment has an approval policy`,
+      {
+        expectation: `"zonewright ${parsed.command.name}" in a terminal, with your own AWS identity`,
+      },
+    );
   }
 
   async #hasStarted({ ids = [], request }: ButtonValue): Promise<boolean> {

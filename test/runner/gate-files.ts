@@ -67,6 +67,8 @@ export const GATE_FILES = {
     'test/services/strategy.test.ts': 0.8,
     'test/slack/approvals.test.ts': 0.7,
     'test/workers/hand-written-inputs.test.ts': 0.8,
+    'test/slack/second-person.test.ts': 0.5,
+    'test/slack/workflows.test.ts': 0.8,
     'test/workers/heartbeats.test.ts': 0.8,
     'test/workers/monitoring.test.ts': 0.8,
     'test/workers/tracing.test.ts': 0.8,

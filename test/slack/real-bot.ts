@@ -10,7 +10,7 @@ import { buttonOf, CHANNEL, labelsOf, SlackStandIn, type PostedMessage } from '.
 
 export type Reply = Pick<PostedMessage, 'text' | 'blocks'>;
 
-const WAIT_SECONDS = 180;
+const WAIT_SECONDS = 90;
 
 /** The text of a message's sections. */
 export const sectionsText = ({ blocks }: Reply): string =>
