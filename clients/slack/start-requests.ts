@@ -10,8 +10,10 @@ import { readProofPublicKey } from '../../connections/proofs.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { cadenceText, type Cadence } from '../../domain/schedules.ts';
 import { ambiguousDurationWarning } from '../duration.ts';
+import { OperationHandle } from '../library/operation-handle.ts';
 import { requestIdOf, startRequest } from '../library/start-request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
+import { UnknownOperation } from '../operations/describe.ts';
 import type { OperationCommand } from '../requests/operation-commands.ts';
 import type { OperationRequest } from '../requests/request.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
@@ -122,7 +124,7 @@ export class SlackRequestHandler {
     // Checked before planning, because a started operation changes the plan or makes planning fail.
     if (await this.#hasStarted(button)) return this.#startedMessage(button, button.ids ?? [], []);
     const planned = await this.#plan(button.text, sender);
-    if (button.hash === undefined) return showPlan(planned, sender, afterBakeNotes(planned));
+    if (button.hash === undefined) return this.#continueAfterBake(planned, sender);
     const { hash, ids } = approvalOf(planned);
     if (hash !== button.hash || ids.join() !== (button.ids ?? ids).join())
       return showPlan(planned, sender, [':warning: The plan has changed since you saw it:']);
@@ -224,15 +226,22 @@ export class SlackRequestHandler {
     notes: readonly string[],
   ): SlackMessage {
     const started = `Started ${ids.map(inlineCode).join(', ')}: follow ${ids.length === 1 ? 'it' : 'them'} in <#${this.#policy.channel}>`;
-    if (bakes !== true) return plainSlackMessage([started, ...notes].join('\n'));
-    const message = plainSlackMessage(
-      `${started}\nWhen the image is baked, click Continue or send the command again to see and start the final plan.`,
-    );
-    const next = startButtons({
-      label: 'Continue',
-      value: encodeSlackPayload({ text, request } satisfies ButtonValue),
+    return bakes
+      ? waitForBakeMessage(started, { text, request })
+      : plainSlackMessage([started, ...notes].join('\n'));
+  }
+
+  async #continueAfterBake(planned: PlannedCommand, sender: SlackSender): Promise<SlackMessage> {
+    const { bake, text } = planned;
+    if (bake === undefined) return showPlan(planned, sender);
+    const run = await new OperationHandle(this.#session, bake.id).run().catch((error: unknown) => {
+      if (!(error instanceof UnknownOperation)) throw error;
     });
-    return { ...message, blocks: [...message.blocks, next] };
+    if (run?.isOpen !== true)
+      return showPlan(planned, sender, [':warning: The bake has failed, or its recipe has changed.']);
+    // The new button needs a new key, because the bot ignores a second click on the same button.
+    const request = slackIdempotencyKey(sender.trigger);
+    return waitForBakeMessage(`:hourglass: ${inlineCode(bake.id)} is still running.`, { text, request });
   }
 
   async #schedule({ requests, requester }: PlannedCommand, cadence: Cadence): Promise<SlackMessage> {
@@ -266,10 +275,14 @@ const isStartable = ({ requests, isPlanOnly }: PlannedCommand): boolean =>
 
 const warningNote = (warning: string): string => `:warning: ${escapeMrkdwn(warning)}`;
 
-const afterBakeNotes = ({ bake }: PlannedCommand): string[] =>
-  bake === undefined
-    ? []
-    : [`:hourglass: The image is not baked yet: ${inlineCode(bake.id)} is still running or has failed.`];
+/** A reply with the button that shows a command's final plan. */
+function waitForBakeMessage(status: string, value: Pick<ButtonValue, 'text' | 'request'>): SlackMessage {
+  const message = plainSlackMessage(
+    `${status}\nWhen the image is baked, click Continue or send the command again to see and start the final plan.`,
+  );
+  const next = startButtons({ label: 'Continue', value: encodeSlackPayload(value) });
+  return { ...message, blocks: [...message.blocks, next] };
+}
 
 function showPlan(
   planned: PlannedCommand,

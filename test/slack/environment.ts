@@ -107,10 +107,12 @@ export class SlackEnvironment {
 
   async #storeZone(): Promise<void> {
     const { spec } = await readZoneSpec(this.writeZoneFile('zone03.yaml', {}));
-    const { zone, createdAt, imageId, ...rest } = activeZone(spec).manifest!;
+    const { zone, createdAt, imageId, facts, ...rest } = activeZone(spec).manifest!;
     const put = (Key: string, Body: string): Promise<unknown> =>
       this.cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
-    const manifest = JSON.stringify({ zone, createdAt, imageId, ...rest });
+    // The emulator does not have the fixture's hosted zone.
+    const ownFacts = { ...facts, environmentHostedZoneId: undefined };
+    const manifest = JSON.stringify({ zone, createdAt, imageId, facts: ownFacts, ...rest });
     await put(manifestKey(zone), manifest.replaceAll(imageId, this.cloud.front.sourceImageId));
     const services = { web: recordedService('web') };
     const record = { format: 1, zone, zoneCreatedAt: createdAt, updatedAt: createdAt, services };

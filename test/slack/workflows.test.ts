@@ -149,7 +149,7 @@ test('a zone whose image is not baked yet is started only after the bake, with i
   const baking = await bot.click(await bot.send(command), 'Bake the image');
   await inputOf(startedIds(baking)[0] ?? '', 'BakeAmi');
   const early = await bot.click(baking, 'Continue');
-  assert.match(sectionsText(early), /The image is not baked yet/);
+  assert.match(sectionsText(early), /is still running/);
   await assert.rejects(environment.temporal.client.workflow.getHandle('create-zone06').describe());
   const { document } = await runWithEnv(
     environment.env,
@@ -159,7 +159,7 @@ test('a zone whose image is not baked yet is started only after the bake, with i
     '--plan',
   );
   const imageId = await finishBake((document as unknown as { bake: string }).bake);
-  const final = await bot.click(baking, 'Continue');
+  const final = await bot.click(early, 'Continue');
   assert.deepEqual(startedIds(await bot.click(final, 'Start')), ['create-zone06']);
   const input = await inputOf('create-zone06', 'CreateZone');
   assert.partialDeepStrictEqual(input, { facts: { imageId } });
