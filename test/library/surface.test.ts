@@ -11,7 +11,9 @@ test('the library exports exactly these values and types', () => {
   const source = readFileSync(join(import.meta.dirname, '../../clients/library/api.ts'), 'utf8');
   const exported = /^export (?:type \{([^}]+)\}|(?:declare )?\w+ (\w+))/gm;
   assert.deepEqual(
-    [...source.matchAll(exported)].flatMap(([, list, name]) => name ?? list?.trim().split(', ')).toSorted(),
+    [...source.matchAll(exported)]
+      .flatMap(([, list = '', name]) => name ?? list.trim().split(', '))
+      .toSorted(),
     [
       'AnswerOptions',
       'ConnectOptions',

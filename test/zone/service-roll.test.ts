@@ -259,10 +259,9 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     assert.match(await answer.text(), /^web v9 /);
     const deployed = await instances();
     assert.match(await deploy('zonewright.dev/busybox:1', 0), /already runs version/);
-    assert.match(
-      await deploy('zonewright.dev/nowhere:1', 1),
-      /^question: .*cannot be pulled[^]*^failed: .*everything was undone/m,
-    );
+    const failed = await deploy('zonewright.dev/nowhere:1', 1);
+    assert.match(failed, /cannot be pulled/);
+    assert.match(failed, /^question: [^]*^failed: [^]*everything was undone/m);
     assert.equal(await instances(), deployed);
   });
 
