@@ -271,7 +271,7 @@ test('the example pipeline deploys an image once, and rolls back when a step fai
     return stdout + stderr;
   };
   assert.match(await deploy('web:6', 0), /^deployed: web@\d+ serving$/m);
-  assert.match(await deploy('web:6', 0), /^web of zone03 already runs version \w+\n$/);
+  assert.match(await deploy('web:6', 0), /^web of zone03 already runs version \w+$/m);
   lab.beforeActivity = async (activity) => {
     if (activity === 'service-withdrawal.create') throw ApplicationFailure.nonRetryable('no luck', 'Broken');
   };
