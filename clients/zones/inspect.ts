@@ -146,7 +146,7 @@ export async function startQueryWorkflow(
     taskQueue: TASK_QUEUES.workflows,
     workflowId,
     workflowExecutionTimeout: timeoutMs,
-    args: [{ ...input, proof: await prove?.(workflowId) }],
+    args: [prove === undefined ? input : { ...input, proof: await prove(workflowId) }],
   };
   try {
     return await client.workflow.start(type, { ...options, searchAttributes: UNLISTED });
