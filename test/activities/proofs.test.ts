@@ -191,6 +191,14 @@ test('refuses forged proofs, unlisted signers and expired credentials', async ()
   assert.match(await refusal(await sign({}, brief)), /\(ExpiredToken\); run "zonewright context login"/);
 });
 
+test('an outage of STS is retried, and does not refuse the proof', async () => {
+  const proof = await sign();
+  const match = { service: 'sts', action: 'GetCallerIdentity', times: 1 };
+  await cloud.front.fault({ match, effect: { kind: 'error', code: 'InternalFailure', status: 500 } });
+  await assert.rejects(verify(proof), { type: 'CloudUnavailable', nonRetryable: false });
+  assert.deepEqual(await verify(proof), BOB);
+});
+
 test('a worker whose IAM policy lacks the folder says so, instead of failing', async () => {
   const elsewhere = await cloud.bucket('not-in-the-policy');
   const describe = accessMutations(pki, { bucket: elsewhere })['actor.describe'];

@@ -34,6 +34,7 @@ export const GATE_FILES = {
     'test/cli/cloud.test.ts': 0.8,
     'test/cli/dashboard.test.ts': 1.2,
     'test/cli/doctor.test.ts': 0.8,
+    'test/cli/login.test.ts': 0.8,
     'test/cli/metrics.test.ts': 0.8,
     'test/cli/notify.test.ts': 0.8,
     'test/cli/op-progress.test.ts': 0.8,
