@@ -140,7 +140,7 @@ async function startCodecServer(password?: string) {
     listen: '127.0.0.1:0',
     password,
   });
-  return { url, [Symbol.dispose]: () => void server.close().closeAllConnections() };
+  return { url, [Symbol.dispose]: () => server.close().closeAllConnections() };
 }
 
 async function doctorFindings(settings: PayloadEncryptionSettings | undefined, check: string) {
