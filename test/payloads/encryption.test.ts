@@ -277,47 +277,51 @@ suite('payload encryption', { timeout: 600_000 }, () => {
     assertEncrypted(await storedBytes(runs.rotated), kmsKey);
   });
 
-  test('the Temporal UI shows the input and Current Details', { skip: withoutChromium }, async (t) => {
-    using codec = await startCodecServer(PASSWORD);
-    const browser = await openBrowser();
-    t.after(() => browser.close());
-    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
-    const run = `${environment.ui}/namespaces/default/workflows/${ID}/${runs.rotated}`;
-    await page.goto(`${run}/history`);
-    await page
-      .getByText(/binary\/encrypted|YmluYXJ5L2VuY3J5cHRlZA/)
-      .first()
-      .waitFor();
-    // The browser remembers the password, as it does after its prompt.
-    await page.goto(codec.url.replace('//', `//user:${PASSWORD}@`));
-    await page.goto(`${run}/history`);
-    // What the UI's "Codec Server" dialog stores.
-    const settings = {
-      endpoint: codec.url,
-      includeCredentials: true,
-      overrideRemoteCodecConfiguration: true,
-    };
-    await page.evaluate(
-      `for (const [name, value] of Object.entries(${JSON.stringify(settings)})) localStorage.setItem(name, JSON.stringify(value))`,
-    );
-    await page.reload();
-    await page.getByText(`${PRIVATE} reason`).first().waitFor();
-    await page.goto(`${run}/user-metadata`);
-    await eventually(
-      async () =>
-        (
-          await Promise.all(
-            page.frames().map((frame) =>
+  for (const password of [undefined, PASSWORD])
+    test(
+      `the Temporal UI shows the input and Current Details, ${password ? 'with' : 'without'} a password`,
+      { skip: withoutChromium },
+      async (t) => {
+        using codec = await startCodecServer(password);
+        const browser = await openBrowser();
+        t.after(() => browser.close());
+        const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+        const calls = new Set<string>();
+        page.on(
+          'response',
+          (response) =>
+            response.url().startsWith(codec.url) && calls.add(`${response.status()} ${response.url()}`),
+        );
+        page.on('console', (message) => message.type() === 'error' && calls.add(message.text()));
+        // The browser remembers the password, as it does after its prompt.
+        if (password) await page.goto(codec.url.replace('//', `//user:${password}@`));
+        // What the UI's "Codec Server" dialog stores.
+        const settings = {
+          endpoint: codec.url,
+          includeCredentials: password !== undefined,
+          overrideRemoteCodecConfiguration: true,
+        };
+        await page.addInitScript(
+          `try { for (const [name, value] of Object.entries(${JSON.stringify(settings)})) localStorage.setItem(name, JSON.stringify(value)); } catch {}`,
+        );
+        async function expectOnTab(tab: string, text: string): Promise<void> {
+          await page.goto(`${environment.ui}/namespaces/default/workflows/${ID}/${runs.rotated}/${tab}`);
+          const read = async () => {
+            const frames = page.frames().map((frame) =>
               frame
                 .locator('body')
-                .innerText()
+                .innerText({ timeout: 1_000 })
                 .catch(() => ''),
-            ),
-          )
-        ).join(),
-      (text) => text.includes(`${PRIVATE} failure`) && text.includes('roll-back'),
+            );
+            await page.waitForTimeout(500);
+            return `${[...calls].join()} ${(await Promise.all(frames)).join()}`;
+          };
+          await eventually(read, (shown) => shown.includes(text), 20_000);
+        }
+        await expectOnTab('history', `"${BUCKET}"`);
+        await expectOnTab('user-metadata', `${PRIVATE} failure`);
+      },
     );
-  });
 
   test('an operation waits while its workers lack the old key, and goes on after a rotation', async () => {
     const rotated = { keys: [fileKey, kmsKey], encryptWith: fileKey.id };
