@@ -365,7 +365,9 @@ suite('payload encryption', { timeout: 600_000 }, () => {
   });
 
   test('a running worker does not need KMS, and the record of a terminated operation has its input', async () => {
-    await environment.cloud.clients.kms.send(new DisableKeyCommand({ KeyId: kmsKey.kmsKey }));
+    await environment.cloud.clients.kms.send(
+      new DisableKeyCommand({ KeyId: kmsKey.kmsKey?.split('/').at(-1) }),
+    );
     await startBackup();
     await client.workflow.getHandle(ID).terminate();
     const activities = createTemporalActivities(environment.cloud.clients, client, {
