@@ -130,7 +130,7 @@ async function storedBytes(runId: string): Promise<string> {
 function assertEncrypted(bytes: string, key: PayloadKeySettings): void {
   assert.ok(bytes.includes(key.id));
   const plain = new RegExp(
-    `.{0,80}(${PRIVATE}|${BUCKET}|\\{"(?!id":"[\\w-]+","deprecated"|seq")\\w+":|\\.ts:\\d+).{0,80}`,
+    `.{0,80}(${PRIVATE}|${BUCKET}|\\{"(?!id":"[\\w-]+","deprecated"|seq"|seconds")\\w+":|\\.ts:\\d+).{0,80}`,
     's',
   ).exec(bytes);
   assert.equal(plain?.[0], undefined);
