@@ -137,6 +137,7 @@ function assertEncrypted(bytes: string, key: PayloadKeySettings): void {
 }
 
 async function startCodecServer(password?: string) {
+  await useKeys(keys);
   const context = loadContext();
   const { server, url } = await serveCodec({
     context,
