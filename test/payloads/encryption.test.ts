@@ -376,7 +376,14 @@ suite('payload encryption', { timeout: 600_000 }, () => {
       bucket: BUCKET,
     });
     const [terminated] = await eventually(
-      () => inActivity(() => activities['records.complete']({ most: 1, environment: 'prod.example.com' })),
+      () =>
+        inActivity(() =>
+          activities['records.complete']({
+            lease: { none: 'a-test' },
+            most: 1,
+            environment: 'prod.example.com',
+          }),
+        ),
       (found) => found.length > 0,
     );
     const key = `${operationFolder(terminated?.operation ?? '')}1.json`;
