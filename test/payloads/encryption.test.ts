@@ -375,15 +375,9 @@ suite('payload encryption', { timeout: 600_000 }, () => {
       ...SETTINGS,
       bucket: BUCKET,
     });
+    const input = { lease: { none: 'a-test' }, most: 1, environment: 'prod.example.com' };
     const [terminated] = await eventually(
-      () =>
-        inActivity(() =>
-          activities['records.complete']({
-            lease: { none: 'a-test' },
-            most: 1,
-            environment: 'prod.example.com',
-          }),
-        ),
+      () => inActivity(() => activities['records.complete'](input)),
       (found) => found.length > 0,
     );
     const key = `${operationFolder(terminated?.operation ?? '')}1.json`;
