@@ -12,6 +12,7 @@ import {
   type OperationSnapshot,
 } from '../operations/explain.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
+import { waitForOperationEnd } from '../operations/outcome.ts';
 import { renderOperationMessage } from './blocks.ts';
 import { slackRetryAfterSeconds, type SlackChannel } from './channel.ts';
 import { readPostedMessages, readPostedReplyDedupKeys, type PostedMessage } from './posted-messages.ts';
@@ -34,7 +35,10 @@ export interface OperationBoardOptions {
 }
 
 /** An operation found in Temporal's list or through an existing Slack message. */
-type TrackedOperation = Pick<OperationSummary, 'id' | 'runId' | 'operation' | 'startedAt' | 'said'> & {
+type TrackedOperation = Pick<
+  OperationSummary,
+  'id' | 'runId' | 'operation' | 'type' | 'actor' | 'startedAt' | 'said'
+> & {
   readonly endedAt?: string | undefined;
 };
 
@@ -164,6 +168,7 @@ export class OperationBoard {
         id,
         runId,
         operation,
+        type: description.type,
         startedAt,
         endedAt: description.closeTime?.toISOString(),
         ...(summary && { said: summary }),
@@ -233,12 +238,12 @@ export class OperationBoard {
    */
   async #readEnded(tracked: TrackedOperation): Promise<CurrentStatus | undefined> {
     const { temporal, recordedSteps, onError } = this.#options;
-    const explanation = await explainEndedOperation(temporal, tracked.id, tracked.runId).catch(
-      (error: unknown) => {
+    const explanation = await explainEndedOperation(temporal, tracked.id, tracked.runId)
+      .then((reported) => reported ?? explainEarlyFailure(temporal, tracked))
+      .catch((error: unknown) => {
         if (error instanceof UnknownOperation) return undefined;
         throw error;
-      },
-    );
+      });
     if (explanation === undefined) return undefined;
     const steps = await recordedSteps(tracked.operation).catch((error: unknown) => {
       onError(`Cannot read the record of "${tracked.operation}"`, error);
@@ -250,6 +255,27 @@ export class OperationBoard {
       : this.#stateOf(tracked).progress;
     return { explanation, progress };
   }
+}
+
+/** Explains an operation that failed before it reported a status, for example because its input was refused. */
+async function explainEarlyFailure(
+  temporal: Client,
+  { id, runId, type, actor = 'an unknown user', startedAt }: TrackedOperation,
+): Promise<Explanation | undefined> {
+  const { failure } = await waitForOperationEnd(temporal, id, runId);
+  if (failure === undefined) return undefined;
+  return {
+    operation: id,
+    type,
+    actor,
+    reason: '',
+    startedAt,
+    state: 'failed',
+    headline: failure.message,
+    waits: [],
+    youCan: [],
+    decisions: [],
+  };
 }
 
 const isAbort = (error: unknown): boolean => error instanceof Error && error.name === 'AbortError';

@@ -442,6 +442,13 @@ test('after a restart, a question is posted before the operations that ended mea
   await asking.handle.terminate();
 });
 
+test('an operation that ends before it reports a status is posted with the cause', async () => {
+  const options = { taskQueue: 'without-workers', workflowId: 'backup-zone09', args: [{ zone: 'zone09' }] };
+  const handle = await lab.frame.env.client.workflow.start('EtcdBackupRestore', options);
+  await handle.terminate('started by mistake');
+  assert.match(text(await lab.message(handle.workflowId, hasEnded)), /\*failed\*.*started by mistake/);
+});
+
 test('a click outside the channel is answered there, and a late submission in the channel', async (t) => {
   const run = await lab.toy({ approval: true });
   await waitForQuestion(run);
