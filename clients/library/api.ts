@@ -146,7 +146,7 @@ export interface Question {
   /** The choice that applies if there is no answer by the deadline. */
   readonly default: string;
   readonly deadline: string;
-  /** The plan to approve, if the operation was started from a hand-written input. */
+  /** The plan to approve. Absent for other questions, and for a very long plan. */
   readonly plan?: string;
 }
 

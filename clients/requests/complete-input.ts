@@ -5,10 +5,10 @@ import {
   type PlanInputRequest,
   type PlannedInput,
 } from '../../domain/operations/hand-written-inputs.ts';
-import { redactUrls } from '../../domain/text/url-credentials.ts';
 import { durationMs, planOperation } from './plan-operation.ts';
 import type { OperationRequest, OperationResult } from './request.ts';
 import { findRunningOperation, refuseDuplicate } from './running-operation.ts';
+import { planTextForApprover } from './plan-text.ts';
 import type { RequestDependencies } from './sources.ts';
 
 /** Keeps a plan well within Temporal's limit of 2 MB for an activity's result and for a memo. */
@@ -75,9 +75,9 @@ async function prepare(
 }
 
 /** The plan, with what it destroys first. A plan is never cut, because the user approves what is shown. */
-function planText({ destroys = [], plan, type }: OperationRequest): string {
-  const losses = destroys.length === 0 ? [] : ['This destroys:', ...destroys.map((line) => `  ${line}`), ''];
-  const text = redactUrls([...losses, plan].join('\n'));
+function planText(request: OperationRequest): string {
+  const { type } = request;
+  const text = planTextForApprover(request);
   if (text.length <= MAX_PLAN_LENGTH) return text;
   throw new ZonewrightError(
     'InvalidInput',

@@ -3,13 +3,18 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { trySign } from '../../connections/proofs.ts';
 import { startSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
+import { STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { formatUserIdentity, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
+import { planTextForApprover, type DescribedPlan } from './plan-text.ts';
 import type { Requester } from './start-options.ts';
 
-interface Start {
+/** A longer plan is not passed on to the approver, because the memo is part of every list of operations. */
+const LONGEST_PLAN_IN_MEMO = 30_000;
+
+interface Start extends DescribedPlan {
   readonly type: OperationType;
   readonly id: string;
   readonly hash: string;
@@ -24,10 +29,11 @@ interface Start {
  */
 export async function startWorkflow(
   client: Client,
-  { type, id, hash, input }: Start,
+  start: Start,
   requester: Requester,
   requestId?: string,
 ): Promise<WorkflowHandle> {
+  const { type, id, hash, input } = start;
   const { approval, again, summary } = operations[type];
   if (!approval && 'approvedPlan' in requester) {
     throw new ClientError(EXIT.usage, `Cannot use --ask with "${id}": ${type} needs no approval`);
@@ -38,7 +44,10 @@ export async function startWorkflow(
     ...withRedactedReason(requester),
   };
   const { proof } = await trySign(client, startSubject({ workflowId: id, type }, unsigned));
+  const mayAsk = approval && (proof !== undefined || 'approvedPlan' in requester);
+  const plan = mayAsk ? planTextForApprover(start) : undefined;
   const memo = {
+    ...(plan === undefined || plan.length > LONGEST_PLAN_IN_MEMO ? {} : { [STARTERS_PLAN_MEMO]: plan }),
     ...(requestId === undefined ? {} : { request: requestId }),
     // The operation sets this too, but a control can be sent before a worker has run it.
     ...(proof === undefined ? {} : { [WANTS_PROOFS_MEMO]: true }),

@@ -37,6 +37,9 @@ export const operationInput = z.strictObject({
 });
 export type OperationInput = z.infer<typeof operationInput>;
 
+/** The memo field in which a client passes the text of its plan to the user who is asked to approve it. */
+export const STARTERS_PLAN_MEMO = 'plan';
+
 /** True if the actor is a schedule, such as `schedule:nightly`. */
 export const isStartedBySchedule = (actor: string): boolean => actor.startsWith('schedule:');
 

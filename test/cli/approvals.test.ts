@@ -246,6 +246,8 @@ test('only a second person can approve; forged, expired, replayed and own approv
   const question = await waitForQuestion({ handle });
   assert.match(question.text, /It needs a second person\. May approve: bob\.$/);
   assert.ok(!(await scheduledActivities(handle)).includes('keeper.ask'), 'it asks before it takes the lock');
+  const shown = await cli('bob', 'op', 'explain', 'wipe-zone03');
+  assert.match(shown.stdout, /As sent by the starter's client:[^]*vpc-/);
 
   const own = await cli('alice', 'op', 'approve', 'wipe-zone03');
   assert.equal(own.code, 3);

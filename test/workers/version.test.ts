@@ -252,7 +252,7 @@ suite('releases side by side', () => {
     const input = { zone: 'zone07' };
     await startWorkflow(
       env.client,
-      { type: 'CheckDrift', id: 'drift-zone07', hash: '', input },
+      { type: 'CheckDrift', id: 'drift-zone07', hash: '', plan: '', input },
       { actor: 'ops' },
     );
     const { stderr } = await eventually(

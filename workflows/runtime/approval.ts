@@ -1,7 +1,7 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
 import { formatScope, scopeOf } from '../../domain/approvals/scope.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
-import { operationInput } from '../../domain/operations/definition.ts';
+import { operationInput, STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { RunControl } from './run-control.ts';
 import {
@@ -47,6 +47,13 @@ export async function approveBeforeLocking(
   const asks = row.approval && row.conflicts !== 'nothing' && !isApprovedInInput(operation);
   if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK))
     await runUntilApprovalWithoutLock(operation, body);
+}
+
+/** Shows the plan that the starter's client printed to the user who is asked for the approval. */
+export function showStartersPlan({ status }: RunControl): void {
+  const plan = workflowInfo().memo?.[STARTERS_PLAN_MEMO];
+  // The hash fixes what runs. The workflow cannot check that this text describes it, so name its source.
+  if (typeof plan === 'string') status.showPlan(`As sent by the starter's client:\n\n${plan}`);
 }
 
 /** Marks an operation as approved without asking. Used after continue-as-new, since the previous run was approved. */

@@ -22,7 +22,7 @@ import {
 import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
-import { approveBeforeLocking, approveInputIfSecondPersonNeeded } from './approval.ts';
+import { approveBeforeLocking, approveInputIfSecondPersonNeeded, showStartersPlan } from './approval.ts';
 import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { readHandWrittenInput } from './hand-written-input.ts';
@@ -60,6 +60,7 @@ export async function runOperation<S extends InputSchema, R>(
         else {
           await operation.authorization.verifyStarter(raw ?? {});
           if (handWritten) await handWritten.plan(operation);
+          else showStartersPlan(operation);
           operation.authorization.assertStartPermitted();
           await approveInputIfSecondPersonNeeded(operation);
           if (handWritten?.already !== undefined) return handWritten.already as R;

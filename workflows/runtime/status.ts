@@ -254,7 +254,7 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** Sets the text of the plan that the next question asks to approve. */
+  /** Sets the text of the plan to show while the operation asks for approval. */
   showPlan(plan: string | undefined): void {
     this.#plan = plan;
   }
@@ -343,7 +343,7 @@ export class OperationStatus {
       headline: headlineOf(snapshot),
       waits,
       ...(question ? { question } : {}),
-      ...(question && this.#plan !== undefined ? { plan: this.#plan } : {}),
+      ...(question?.id.startsWith('approve-') && this.#plan !== undefined ? { plan: this.#plan } : {}),
       ...(paused ? { paused } : {}),
       ...(noReturn === undefined ? {} : { noReturn }),
       youCan: availableControls(snapshot),
