@@ -1,5 +1,5 @@
 /** Resolves the paths that Slack users type. A path can name only something inside the folders of the bot's policy. */
-import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
@@ -9,6 +9,8 @@ export type BotFolders = Pick<SlackPolicy, 'files' | 'recipes'>;
 
 /** Errors quote the content of an invalid file, so other files of the folder must not be opened. */
 const DOCUMENT = /\.(ya?ml|json)$/;
+/** An entry of the `recipes` folder. It may be a symbolic link to a recipe elsewhere. */
+const RECIPE_NAME = /^[\w-][\w.-]*$/;
 const MAX_SUGGESTIONS = 20;
 
 /** Resolves the path of a zone file or services file. @throws {ClientError} unless it is in the `files` folder */
@@ -26,7 +28,8 @@ export function resolveFile(typed: string, { files }: BotFolders): string {
 }
 
 /** Resolves the path of a recipe folder. @throws {ClientError} unless it is built in or in the bot's folder */
-export function resolveRecipe(typed: string, { files, recipes = files }: BotFolders): string {
+export function resolveRecipe(typed: string, folders: BotFolders): string {
+  const { recipes = folders.files } = folders;
   if (typed === BUILTIN_RECIPE) return typed;
   if (recipes === undefined) {
     throw new ClientError(EXIT.refused, `Cannot bake "${typed}" from Slack: the bot has no recipes folder`, {
@@ -34,7 +37,9 @@ export function resolveRecipe(typed: string, { files, recipes = files }: BotFold
     });
   }
   const isFound = (path: string): boolean =>
-    isFileInside(recipes, `${path}/recipe.yaml`) && realPathInside(recipes, path) !== undefined;
+    folders.recipes !== undefined && RECIPE_NAME.test(path)
+      ? existsSync(join(recipes, path, 'recipe.yaml'))
+      : isFileInside(recipes, `${path}/recipe.yaml`) && realPathInside(recipes, path) !== undefined;
   if (isFound(typed)) return join(recipes, typed);
   throw new ClientError(EXIT.usage, `Cannot find recipe "${typed}"`, {
     expectation: `${BUILTIN_RECIPE}, or a subfolder of the bot's recipes folder with a recipe.yaml${suggestions(recipes, isFound)}`,

@@ -131,6 +131,8 @@ test("paths are resolved in the bot's folders", () => {
   );
   assert.deepEqual(resolved('image bake base').args, [join(files, 'base')]);
   assert.deepEqual(resolved('image bake base', { recipes: files }).args, [join(files, 'base')]);
+  assert.deepEqual(resolved('image bake out', { recipes: files }).args, [join(files, 'out')]);
+  assert.throws(() => resolved('image bake ../files-private', { recipes: files }), /Cannot find recipe/);
   assert.deepEqual(resolved('image bake builtin:zone', {}).args, ['builtin:zone']);
   assert.equal(resolved('migrate z --image ami-0123', {}).options['image'], 'ami-0123');
   assert.throws(() => resolved('zone create zone.yaml', { recipes: files }), /the bot has no files folder/);
