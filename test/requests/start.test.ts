@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 import { defaultPayloadConverter } from '@temporalio/common';
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
+import { startAndFollowOperation, type CliInvocation } from '../../clients/cli/shared/run-operation.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { operationRequest } from '../../clients/requests/request.ts';
 import { startRequest } from '../../clients/library/start-request.ts';
@@ -130,4 +131,30 @@ test('invalid option values are reported with the expected values', () => {
 test('a workflow id that ends like a run suffix is not mistaken for a run of another operation', async () => {
   const handle = await prove('prove-zone03-backup-zone03.842081f8').start(client, { actor: 'alice' });
   assert.equal((await describeWorkflow(client, handle.workflowId)).workflowId, handle.workflowId);
+});
+
+test('--ask is not passed to the bake that an operation needs first', async () => {
+  const requesters: unknown[] = [];
+  const start = (_client: Client, requester: unknown) => {
+    requesters.push(requester);
+    return Promise.reject(new Error('stop here'));
+  };
+  const request = { ...remove('after-bake'), needs: { bake: { start } } } as never;
+  const invocation = {
+    sources: { temporal: async () => client },
+    asker: { actor: 'alice', approvedPlan: undefined },
+    options: {},
+  } as CliInvocation;
+  await assert.rejects(startAndFollowOperation(invocation, request), /stop here/);
+  assert.deepEqual(requesters, [{ actor: 'alice' }]);
+});
+
+test('a start that waits for an approval passes on its plan, with what it destroys first', async () => {
+  const request = operationRequest({ ...remove('shown-plan'), destroys: ['worker-1'] });
+  const { memo } = await (
+    await request.start(client, { actor: 'alice', approvedPlan: undefined })
+  ).describe();
+  assert.equal(memo?.['plan'], 'This destroys:\n  worker-1\n\na plan');
+  const approved = await (await remove('approved-plan').start(client, { actor: 'alice' })).describe();
+  assert.equal(approved.memo?.['plan'], undefined);
 });

@@ -41,9 +41,10 @@ export async function startAndFollowOperation<T extends OperationType>(
   const { output, sources, asker, options } = invocation;
   if (request.needs !== undefined) {
     const { bake, then } = request.needs;
-    // The next operation needs the image, so `--detach` applies only after the bake.
+    // `--detach` and `--ask` apply only after the bake: the next operation needs the image, and a bake needs no approval.
+    const { approvedPlan: _ask, ...bakeAsker } = asker;
     const baked = await startAndFollowOperation(
-      { ...invocation, options: { ...options, detach: false } },
+      { ...invocation, asker: bakeAsker, options: { ...options, detach: false } },
       bake,
     );
     if (baked.state !== 'done') return baked;
