@@ -271,7 +271,7 @@ suite('payload encryption', { timeout: 600_000 }, () => {
       '--name',
       'retry',
       '--input',
-      JSON.stringify({ reason: `${PRIVATE} signal` }),
+      JSON.stringify({ question: asked, reason: `${PRIVATE} signal` }),
       ...authorized,
     );
     await until(({ question }) => question !== undefined && question.id !== asked);
