@@ -22,7 +22,7 @@ test('every operation has a decision table', () => {
 
 test('every question that a workflow can ask is covered by a case', () => {
   // Matches `id: 'lost-pods',` or, for a repeated question, `id: \`drain-${round}\`,`, followed by `text:`.
-  const asked = textOf('workflows/**/*.ts').matchAll(/\bid: ['`]([a-z]+(?:-[a-z]+)*)[^,]*,\s+text:/g);
+  const asked = textOf('workflows/**/*.ts').matchAll(/\bid(?::| =) ['`]([a-z]+(?:-[a-z]+)*)[^,]*,\s+text:/g);
   assert.deepEqual(new Set([...asked].map(([, id]) => id)), new Set(Object.keys(QUESTIONS)));
   const tests = textOf('test/decisions/*.test.ts');
   const unasked = Object.keys(QUESTIONS).filter((id) => !new RegExp(`asks: \\{ '?${id}(-1)?'?:`).test(tests));
