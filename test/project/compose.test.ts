@@ -137,10 +137,7 @@ test('.dockerignore is an allowlist, so stray files such as secrets stay out of 
   const taken = rules.filter((rule) => rule.startsWith('!')).map((rule) => rule.slice(1));
   const sources = globSync('*/**/*.ts', { cwd: root, exclude: ['node_modules', 'test', 'bench', 'docs'] });
   const code = new Set(sources.map((path) => path.split('/')[0] ?? ''));
-  assert.deepEqual(
-    taken.toSorted(),
-    ['package.json', 'package-lock.json', '.npmrc', 'examples', ...code].toSorted(),
-  );
+  assert.deepEqual(taken.toSorted(), ['package.json', 'package-lock.json', '.npmrc', ...code].toSorted());
 });
 
 test('long-running services have a health check, and one-off services have a dependent', () => {

@@ -125,7 +125,7 @@ suite('commands', () => {
     const clientWith = (known: string): Client => {
       const describe = async (workflowId: string): Promise<object> => {
         if (workflowId !== known) throw new WorkflowNotFoundError('not found', workflowId, undefined);
-        return { workflowId };
+        return { workflowId, raw: {} };
       };
       return {
         workflow: { getHandle: (id: string) => ({ describe: () => describe(id) }) },
