@@ -326,9 +326,10 @@ suite('payload encryption', { timeout: 600_000 }, () => {
 
   test('an operation waits while its workers lack the old key, and goes on after a rotation', async () => {
     const rotated = { keys: [fileKey, kmsKey], encryptWith: fileKey.id };
+    const question = (await untilBlocked()).question?.id;
     await environment.restartWorkers({ keys: [fileKey], encryptWith: fileKey.id });
     await useKeys(rotated);
-    await client.workflow.getHandle(ID).signal('roll-back', { reason: `${PRIVATE} signal` });
+    await client.workflow.getHandle(ID).signal('roll-back', { question, reason: `${PRIVATE} signal` });
     await eventually(
       () =>
         environment.workerLog
