@@ -27,6 +27,7 @@ import { addServiceCommands } from './service/commands.ts';
 import { addSlackCommands } from './servers/slack.ts';
 import { addScheduleCommands } from './etcd/schedule.ts';
 import { addStartCommand } from './sandbox/start.ts';
+import { addTemporalCommands } from './setup/temporal.ts';
 import { addToolchainCommands } from './setup/toolchain.ts';
 import { addWorkersCommands } from './servers/workers.ts';
 import { addZoneCommands } from './zone/commands.ts';
@@ -42,6 +43,7 @@ const COMMAND_GROUPS: Readonly<Record<string, readonly AddCommands[]>> = {
   'Run the servers': [
     addServerCommands,
     addWorkersCommands,
+    addTemporalCommands,
     addSlackCommands,
     addNotifyCommands,
     addMetricsCommands,

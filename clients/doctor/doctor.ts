@@ -23,6 +23,7 @@ import { findReplicaIssues, findSealingKeyIssues } from './replica.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
+import { temporalNamespaceIssues } from '../setup/temporal.ts';
 import { temporalTlsIssues } from '../temporal-identity.ts';
 
 export interface DoctorIssue extends InputIssue {
@@ -60,7 +61,7 @@ export async function runDoctorChecks(
 ): Promise<DoctorReport> {
   return withAws(context, async (aws) => {
     const temporal = runCheck(context, ['temporal', () => temporalTlsIssues(context)]);
-    const versions = checkWorkerVersions(context);
+    const namespace = checkTemporalNamespace(context);
     let caller: AwsCallerIdentity | undefined;
     const credentials = await runCheck(context, [
       'credentials',
@@ -73,7 +74,7 @@ export async function runDoctorChecks(
         ...others.map((one) => runCheck(context, one, onWorker)),
         temporal,
       ])),
-      ...(await versions),
+      ...(await namespace),
     ];
     return {
       ...(caller && { caller }),
@@ -138,10 +139,11 @@ async function checkStore(doctor: DoctorContext, [role]: readonly WorkerRole[]):
 }
 
 /**
- * Checks that every worker version still in use has a running Temporal worker, and the workers' payload keys. Both are
- * left out if Temporal is unreachable, because `doctor` is often run before Temporal is set up.
+ * Checks the namespace and its search attributes, that every worker version still in use has a running Temporal worker,
+ * and the workers' payload keys. All are left out if Temporal is unreachable, because `doctor` is often run before
+ * Temporal is set up.
  */
-async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[]> {
+async function checkTemporalNamespace(context: ZonewrightContext): Promise<Outcome[]> {
   // These checks read no payload, and must also run if a payload key cannot be loaded.
   const { payloadEncryption, ...withoutKeys } = context;
   const client = await connectTemporal(withoutKeys).catch(() => undefined);
@@ -153,12 +155,19 @@ async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[
       expected: `a running worker: ${missingWorkerAdvice(one)}`,
     }));
   try {
+    const namespace = await runCheck(context, [
+      'temporal namespace',
+      (skip) => temporalNamespaceIssues(client, skip),
+    ]);
+    if (namespace.issues.some(({ path }) => path === 'temporal.namespace')) return [namespace];
     const versions = await runCheck(context, ['worker versions', issues]);
     const keys = await runCheck(context, [
       'payload keys of workers',
       () => findWorkersWithOtherKeys(client, context),
     ]);
-    return payloadEncryption === undefined && keys.issues.length === 0 ? [versions] : [versions, keys];
+    return payloadEncryption === undefined && keys.issues.length === 0
+      ? [namespace, versions]
+      : [namespace, versions, keys];
   } finally {
     await client.connection.close();
   }

@@ -38,6 +38,7 @@ import type { OperationRecord } from '../operations/records.ts';
 import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
+import type { TemporalSetup } from '../setup/temporal.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
 import type { AutoReplaceState } from '../zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
@@ -195,6 +196,8 @@ export interface Documents {
   'versions/1': { readonly versions: readonly WorkerVersion[] };
   /** `workers promote`: the Temporal worker version on which new operations now start. */
   'promoted/1': { readonly version: string };
+  /** `temporal setup`: what was registered in Temporal. */
+  'temporal-setup/1': TemporalSetup;
 
   /** `init`: the files of the new project. */
   'project/1': Project;

@@ -43,6 +43,7 @@ export const GATE_FILES = {
     'test/cli/op.test.ts': 0.8,
     'test/cli/schedules.test.ts': 0.3,
     'test/cli/restore-objects.test.ts': 1.5,
+    'test/cli/temporal-setup.test.ts': 0.2,
     'test/cli/temporal-ui.test.ts': 0.8,
     'test/cli/zone-show.test.ts': 0.8,
     'test/payloads/encryption.test.ts': 2,
