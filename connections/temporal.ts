@@ -66,8 +66,9 @@ export async function connectTemporal(
 export function temporalUnreachableError({ name, temporal }: ZonewrightContext, cause: unknown): ClientError {
   return new ClientError(EXIT.usage, `Cannot reach Temporal at "${temporal.address}" (context "${name}")`, {
     cause,
-    expectation:
-      'a Temporal server at this address; "zonewright context show" shows where the address is configured',
+    expectation: temporal.embedded
+      ? '"zonewright serve" running on this machine, because the context uses its embedded Temporal'
+      : 'a Temporal server at this address; "zonewright context show" shows where the address is configured',
   });
 }
 

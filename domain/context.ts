@@ -131,6 +131,10 @@ const contextFields = z.strictObject({
         description:
           'Allow connecting to another host without TLS. Use it only on a private network, as in docker-compose.yml. Default: false.',
       }),
+      embedded: z.boolean().exactOptional().meta({
+        description:
+          'Let "zonewright serve" run a Temporal server at "address", which must be a loopback address. Default: false.',
+      }),
       ...deprecatedTemporalKeys(hostAndPort),
     })
     .superRefine(({ address, tls, apiKeyFile, plaintext }, context) => {
@@ -142,7 +146,23 @@ const contextFields = z.strictObject({
           'TLS settings ("{}" for the defaults): access to Temporal gives full control of the zones. On a private network, "temporal.plaintext: true" allows connecting without TLS',
         );
     })
-    .meta({ description: 'How to connect to Temporal.' }),
+    .superRefine(({ embedded, address, tls }, context) => {
+      if (embedded !== true) return;
+      const expected = (key: string, message: string) =>
+        context.addIssue({ code: 'custom', path: [key], message });
+      if (!LOOPBACK.test(address))
+        expected(
+          'address',
+          'a loopback address such as "localhost:7233": the embedded Temporal has no authentication',
+        );
+      if (tls !== undefined)
+        expected('tls', 'no TLS settings: the embedded Temporal serves only this machine, without TLS');
+    })
+    .default({ address: 'localhost:7233', namespace: 'default', embedded: true })
+    .meta({
+      description:
+        'How to connect to Temporal. Default: the embedded Temporal of "zonewright serve", at localhost:7233.',
+    }),
   zoneProxy: z
     .strictObject({
       address: hostAndPort.meta({ description: 'The host:port at which borders reach the proxy.' }),
@@ -155,7 +175,20 @@ const contextFields = z.strictObject({
         description:
           "PEM file of the CA with which borders verify the proxy's certificate. Default: the public CAs.",
       }),
+      caKeyFile: file.exactOptional().meta({
+        description:
+          'PEM file of the private key of the proxy\'s own CA. If set, the proxy creates and renews all four files, so it needs no public certificate. Default: you supply "certFile" and "keyFile".',
+      }),
     })
+    .refine(({ caFile, caKeyFile }) => caKeyFile === undefined || caFile !== undefined, {
+      path: ['caFile'],
+      error: 'a path for the certificate of the CA, because "caKeyFile" is set',
+    })
+    .refine(
+      ({ certFile, keyFile, caFile, caKeyFile }) =>
+        caKeyFile === undefined || new Set([certFile, keyFile, caFile, caKeyFile]).size === 4,
+      { path: ['caKeyFile'], error: 'different files for "certFile", "keyFile", "caFile" and "caKeyFile"' },
+    )
     .exactOptional()
     .meta({
       description:

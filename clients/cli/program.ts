@@ -22,6 +22,7 @@ import { addPkiCommands } from './service/pki.ts';
 import { flattenCommands } from './run.ts';
 import { addSandboxCommands } from './sandbox/commands.ts';
 import { addSecretCommands } from './service/secret.ts';
+import { addServeCommand } from './servers/serve.ts';
 import { addServerCommands } from './servers/servers.ts';
 import { addServiceCommands } from './service/commands.ts';
 import { addSlackCommands } from './servers/slack.ts';
@@ -41,6 +42,7 @@ const COMMAND_GROUPS: Readonly<Record<string, readonly AddCommands[]>> = {
   'Deploy services': [addServiceCommands, addSecretCommands, addPkiCommands],
   'Follow and control operations': [addOpCommands, addScheduleCommands, addDashboardCommand],
   'Run the servers': [
+    addServeCommand,
     addServerCommands,
     addWorkersCommands,
     addTemporalCommands,

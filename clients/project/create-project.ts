@@ -3,6 +3,7 @@ import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { contextPath, loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { createProxyCa } from '../../connections/zone-proxy-ca.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
@@ -16,7 +17,7 @@ import {
   type ProjectSettings,
   type ZoneSettings,
 } from './settings.ts';
-import { renderContextFile, STARTER_SERVICES_YAML, renderZoneFile } from './templates.ts';
+import { ownCaFiles, renderContextFile, STARTER_SERVICES_YAML, renderZoneFile } from './templates.ts';
 
 export interface Project {
   /** Name of the context that the project belongs to. */
@@ -38,6 +39,8 @@ export interface Project {
 interface NewFile {
   readonly path: string;
   readonly text: string;
+  /** Makes the file, and any folder that is created for it, accessible to the owner only. */
+  readonly secret?: true;
 }
 
 const zoneFileIn = (directory: string): string => resolve(directory, 'zone.yaml');
@@ -71,7 +74,18 @@ export function createAwsProject(directory: string, options: ProjectOptions): Pr
   }
   const text = renderContextFile(settings);
   parse(contextSchema, parseYaml(text, contextFile, contextSchema), 'the new context');
-  return createProject(directory, settings, project, [{ path: contextFile, text }]);
+  return createProject(directory, settings, project, [{ path: contextFile, text }, ...newCaFiles(settings)]);
+}
+
+/** The zone proxy's CA. It is created here because a zone's plan includes it. An existing CA is kept: zones may trust it. */
+function newCaFiles({ embedded, name }: ProjectSettings): NewFile[] {
+  const { caFile, caKeyFile } = ownCaFiles(name);
+  if (!embedded || exists(caFile) || exists(caKeyFile)) return [];
+  const { certificatePem, keyPem } = createProxyCa();
+  return [
+    { path: caKeyFile, text: keyPem, secret: true },
+    { path: caFile, text: certificatePem },
+  ];
 }
 
 /** Writes a new project for a context that needs no context file, such as the sandbox's. */
@@ -143,10 +157,10 @@ function exists(path: string): boolean {
 
 function writeAll(files: readonly NewFile[]): void {
   const written: string[] = [];
-  for (const { path, text } of files) {
+  for (const { path, text, secret } of files) {
     try {
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text, { flag: 'wx' });
+      mkdirSync(dirname(path), { recursive: true, mode: secret ? 0o700 : 0o777 });
+      writeFileSync(path, text, { flag: 'wx', mode: secret ? 0o600 : 0o666 });
       written.push(path);
     } catch (cause) {
       for (const earlier of written) rmSync(earlier, { force: true });

@@ -36,6 +36,8 @@ export interface ContextSettings {
   readonly bucket: string;
   readonly profile: string | undefined;
   readonly temporal: string;
+  /** True if `serve` runs Temporal and the zone proxy has its own CA. */
+  readonly embedded: boolean;
   readonly namespace: string;
   readonly zoneProxy: string;
 }
@@ -56,7 +58,7 @@ export const defaultAvailabilityZones = (region: string): string[] =>
   (ZONE_LETTERS[region] ?? ['a', 'b', 'c']).map((letter) => `${region}${letter}`);
 
 const zoneFields = zoneFileSchema.shape;
-const hostAndPort = contextSchema.shape.temporal.shape.address;
+const hostAndPort = contextSchema.shape.temporal.unwrap().shape.address;
 
 const RULES = {
   region: zoneFields.region,
@@ -116,6 +118,7 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
     bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}`,
     profile: options.profile,
     temporal: options.temporal ?? 'localhost:7233',
+    embedded: options.temporal === undefined,
     namespace: options.namespace ?? 'default',
     zoneProxy: options.zoneProxy ?? `zone-proxy.${domain}:7234`,
   };

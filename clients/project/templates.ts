@@ -1,5 +1,7 @@
 /** The text of the files that `zonewright init` writes. They are templates, not serialized objects, because they carry comments. */
+import { join } from 'node:path';
 import { stringify } from 'yaml';
+import { dataFolder } from '../serve/data-folder.ts';
 import { portOf, type ProjectSettings, type ZoneSettings } from './settings.ts';
 
 /** The zone number in a new project's zone file. It differs from the demo's, so that both can run in one sandbox. */
@@ -12,6 +14,35 @@ const list = (values: readonly string[]): string => `[${values.map(scalar).join(
 
 const isLoopback = (address: string): boolean => /^(127\.[\d.]+|localhost|\[::1\]):/.test(address);
 
+/** The paths of the zone proxy's own CA and certificate in a new context. */
+export const ownCaFiles = (
+  name: string,
+): Record<'certFile' | 'keyFile' | 'caFile' | 'caKeyFile', string> => ({
+  certFile: join(dataFolder(name), 'zone-proxy.crt'),
+  keyFile: join(dataFolder(name), 'zone-proxy.key'),
+  caFile: join(dataFolder(name), 'zone-proxy-ca.crt'),
+  caKeyFile: join(dataFolder(name), 'zone-proxy-ca.key'),
+});
+
+function temporalLines({ embedded, temporal }: ProjectSettings): string {
+  if (embedded)
+    return `embedded: true # "zonewright serve" runs Temporal, for this machine only
+  # ui: http://localhost:8233 # also serve the Temporal UI`;
+  return `${isLoopback(temporal) ? '# ' : ''}tls: {} # required for a server on another machine; takes caFile, certFile, keyFile
+  # ui: https://temporal.example.com # for links to operations`;
+}
+
+function certificateLines({ embedded, name }: ProjectSettings): string {
+  if (!embedded)
+    return `certFile: /etc/zonewright/zone-proxy.crt # a certificate for the name in "address"
+  keyFile: /etc/zonewright/zone-proxy.key
+  # caFile: /etc/zonewright/ca.crt # if a private CA issued the certificate`;
+  return [
+    '# The proxy issues and renews its certificate with its own CA, which the zones trust. Back up the CA.',
+    ...Object.entries(ownCaFiles(name)).map(([key, path]) => `${key}: ${scalar(path)}`),
+  ].join('\n  ');
+}
+
 export function renderContextFile(settings: ProjectSettings): string {
   const { name, domain, region, bucket, profile, temporal, namespace, zoneProxy } = settings;
   return `# How the zonewright CLI and its Temporal workers reach this environment. Both read this file.
@@ -19,8 +50,7 @@ export function renderContextFile(settings: ProjectSettings): string {
 temporal:
   address: ${scalar(temporal)}
   namespace: ${scalar(namespace)}
-  ${isLoopback(temporal) ? '# ' : ''}tls: {} # required for a server on another machine; takes caFile, certFile, keyFile
-  # ui: https://temporal.example.com # for links to operations
+  ${temporalLines(settings)}
 
 aws:
   region: ${scalar(region)}
@@ -33,13 +63,11 @@ environment:
   name: ${scalar(name)}
   domain: ${scalar(domain)}
 
-# The border (edge node) of each zone reaches Temporal through "zonewright zone-proxy".
+# The border (edge node) of each zone reaches Temporal through the zone proxy, which "zonewright serve" runs.
 zoneProxy:
   address: ${scalar(zoneProxy)} # must resolve to the proxy and be reachable from AWS
   listen: 0.0.0.0:${portOf(zoneProxy)}
-  certFile: /etc/zonewright/zone-proxy.crt # a certificate for the name in "address"
-  keyFile: /etc/zonewright/zone-proxy.key
-  # caFile: /etc/zonewright/ca.crt # if a private CA issued the certificate
+  ${certificateLines(settings)}
 
 # Who may use "zone tunnel", "zone ssh" and "service logs". The ARN is what "aws sts get-caller-identity" prints.
 # people:

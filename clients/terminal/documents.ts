@@ -251,6 +251,8 @@ export interface Documents {
   'notified/1': { readonly receivers: readonly { readonly name: string; readonly error?: string }[] };
   /** `dashboard`: printed when the server is listening. The server stops when the command exits. */
   'dashboard/1': { readonly url: string };
+  /** `serve`: printed when operations can run. The servers stop when the command exits. */
+  'serve/1': { readonly context: string; readonly healthUrl: string };
   /** `codec-server`: printed when the server is listening. The server stops when the command exits. */
   'codec-server/1': { readonly url: string };
   /** `payload-key`: the new key's entry for `payloadEncryption.keys` in a context. It holds no secret. */

@@ -1,9 +1,19 @@
 /** Tests the files that `zonewright init` writes, the input that it refuses, and that its project can be planned. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { existsSync, globSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -42,7 +52,13 @@ test('init writes a valid and consistent context, zone file and services file', 
   assert.equal(code, 0, stderr);
   const context = loadContext('prod');
   assert.deepEqual(context.environment, { name: 'prod', domain: 'prod.example.com' });
-  assert.deepEqual(context.temporal, { address: 'localhost:7233', namespace: 'default' });
+  assert.deepEqual(context.temporal, { address: 'localhost:7233', namespace: 'default', embedded: true });
+  const { caFile = '', caKeyFile = '' } = context.zoneProxy ?? {};
+  assert.ok(new X509Certificate(readFileSync(caFile)).ca);
+  assert.deepEqual(
+    [caKeyFile, dirname(caKeyFile)].map((path) => statSync(path).mode & 0o777),
+    [0o600, 0o700],
+  );
   assert.equal(context.store.bucket, 'zonewright-prod-example-com');
   const { spec } = await readZoneSpec(zoneFile);
   assertSpecMatchesContext(spec, context, zoneFile);
@@ -52,7 +68,7 @@ test('init writes a valid and consistent context, zone file and services file', 
   assert.deepEqual(Object.keys(await readServices(servicesFile)), ['hello']);
   assert.ok(stdout.includes(`Wrote ${contextFile}\n`), stdout);
   assert.ok(stdout.includes(`zonewright zone create '${zoneFile}'`), stdout);
-  assert.match(stdout, /context use prod[^]*aws setup[^]*doctor[^]*service apply .* --zone zone01/);
+  assert.match(stdout, /context use prod[^]*aws setup[^]*serve[^]*doctor[^]*service apply .* --zone zone01/);
   assert.ok(!existsSync(join(dirname(contextFile), '../current-context')), 'it selects no context');
 });
 
@@ -93,6 +109,10 @@ test('every flag reaches its file, and --json lists the files', async (t) => {
   });
   const { temporal, aws, store, zoneProxy } = loadContext('null');
   assert.deepEqual(temporal, { address: 'temporal.example.com:7233', namespace: '1.10', tls: {} });
+  assert.deepEqual(
+    [zoneProxy?.certFile, zoneProxy?.caKeyFile],
+    ['/etc/zonewright/zone-proxy.crt', undefined],
+  );
   assert.deepEqual([aws.profile, store.bucket], ['team: a #1', 'my-zones']);
   assert.deepEqual([zoneProxy?.address, zoneProxy?.listen], ['zones.example.com:443', '0.0.0.0:443']);
   const { spec } = await readZoneSpec(zoneFile);
@@ -196,6 +216,16 @@ test('a second project reuses an existing context only if its settings match', a
   assert.match(same.stdout, /^Kept the existing context /);
   assert.ok(existsSync(join(second, 'zone.yaml')));
   assert.equal(readFileSync(contextFile, 'utf8'), before);
+});
+
+test('a context that is created again keeps the CA that its zones trust', async (t) => {
+  const { init, env, folder, contextFile } = newUser(t);
+  await init(...AWS);
+  const caFile = loadContext('prod').zoneProxy?.caFile ?? '';
+  const before = readFileSync(caFile, 'utf8');
+  rmSync(contextFile);
+  assert.equal((await runWithEnv(env, 'init', join(folder, 'second'), ...AWS)).code, 0);
+  assert.equal(readFileSync(caFile, 'utf8'), before);
 });
 
 test('if a file cannot be written, init removes the files that it already wrote', async (t) => {

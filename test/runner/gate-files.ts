@@ -30,6 +30,7 @@ export const GATE_FILES = {
     'test/agents/kept-logs.test.ts': 0.8,
     'test/agents/secrets-encryption.test.ts': 1.8,
     'test/agents/sign-in.test.ts': 0.3,
+    'test/cli/serve.test.ts': 1,
     'test/cli/approvals.test.ts': 1.5,
     'test/cli/cloud.test.ts': 0.8,
     'test/cli/dashboard.test.ts': 1.2,

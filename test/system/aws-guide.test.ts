@@ -17,8 +17,8 @@ import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { SANDBOX_SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
-import { zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import '../aws-environment.ts';
+import { freeAddresses } from '../free-addresses.ts';
 import { installCommands, readGuide } from './guide.ts';
 import { until } from './until.ts';
 
@@ -39,10 +39,13 @@ mkdirSync(SANDBOX_HOME, { recursive: true });
 await stopSandboxWhileHoldingLock(SANDBOX_HOME);
 const state = await bringSandboxUp({
   home: SANDBOX_HOME,
-  servers: SANDBOX_SERVERS,
+  // "zonewright serve" brings its own Temporal.
+  servers: SANDBOX_SERVERS.filter(({ name }) => name !== 'temporal'),
   workers: [],
   environment: async () => undefined,
 });
+
+const addresses = await freeAddresses(['temporal', 'health', 'metrics', 'workerMetrics']);
 
 const env = {
   ...process.env,
@@ -61,7 +64,6 @@ const env = {
 const commands = readGuide('aws.md', {
   'eu-central-1': state.region,
   'prod.example.com': DOMAIN,
-  'temporal.example.com:7233': `${state.temporalAddress} --namespace ${state.namespace}`,
   'zones.example.com:7234': `${TEMPORAL_SERVICE_ADDRESS}:7233`,
 });
 
@@ -97,10 +99,10 @@ async function serve(command: string, ready: RegExp): Promise<string> {
   return '';
 }
 
-/** Step 1 has the user name the proxy's certificate, and step 6 who may connect from where. The rest points at the sandbox. */
+/** Step 6 has the user name who may connect from where. The rest points at the sandbox, or at free ports. */
 function completeProject(): void {
-  const files = zoneProxyFiles(SANDBOX_HOME);
-  setInContext('zoneProxy', { ...files, caFile: files.certFile, listen: state.zoneProxy });
+  setInContext('temporal', { address: addresses.temporal });
+  setInContext('zoneProxy', { listen: state.zoneProxy });
   setInContext('people', { alice: { aws: adminArn(state.accountId), may: 'cluster-admin' } });
   setInContext('aws', { endpoint: state.awsEndpoint });
   setInContext('dns', { resolvers: [state.addresses.resolver] });
@@ -128,8 +130,11 @@ async function curl(command: string): Promise<string> {
 }
 
 async function follow(command: string): Promise<string> {
-  if (command === 'zonewright worker') return serve(command, /worker ready/);
-  if (command === 'zonewright zone-proxy') return serve(command, /zone proxy ready/);
+  if (command === 'zonewright serve') {
+    const { health, metrics, workerMetrics } = addresses;
+    const flags = `--health ${health} --metrics ${metrics} --worker-metrics ${workerMetrics}`;
+    return serve(`${command} ${flags}`, /^Serving context "prod"/m);
+  }
   if (command.startsWith('curl ')) return curl(command);
   const printed = await shell(ASKS.test(command) ? `${command} --yes` : command);
   if (command.startsWith('zonewright init ')) completeProject();
@@ -149,5 +154,19 @@ test('the commands of docs/aws.md lead from an empty account to a service that a
   assert.equal(outputOf('kubectl get nodes').match(/ Ready /g)?.length, 2);
   assert.match(outputOf('journalctl'), /kubelet/);
   assert.match(await shell('zonewright aws setup --yes'), /Account \d+ is already set up/);
+
+  // The zone's border must reconnect to a control plane that was killed.
+  const killed = servers.pop() ?? assert.fail('the guide does not run "zonewright serve"');
+  killed.kill('SIGKILL');
+  await once(killed, 'exit');
+  await follow('zonewright serve');
+  await until('the border to answer', 120, async () =>
+    /hello/.test(await shell('zonewright service show zone01 hello')),
+  );
+  await until(
+    'a healthy control plane',
+    60,
+    async () => (await fetch(`http://${addresses.health}/healthz`)).ok,
+  );
   await shell('zonewright zone destroy zone01 --yes');
 });

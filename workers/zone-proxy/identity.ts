@@ -2,13 +2,19 @@
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
+import { ensureProxyCertificate, type ProxyCertificateFiles } from '../../connections/zone-proxy-ca.ts';
 import type { ServerIdentity } from './door.ts';
 
-/** Reads the proxy's TLS certificate and key. Throws if they do not match, as happens while they are being replaced. */
-export function readServerIdentity(files: {
-  readonly certFile: string;
-  readonly keyFile: string;
-}): ServerIdentity {
+/**
+ * Reads the proxy's TLS certificate and key. If the proxy has its own CA, it first issues or renews them as needed.
+ * Throws if they do not match, as happens while they are being replaced.
+ */
+export function readServerIdentity(
+  files: Pick<ProxyCertificateFiles, 'certFile' | 'keyFile'> & Partial<ProxyCertificateFiles>,
+): ServerIdentity {
+  const { address, caFile, caKeyFile } = files;
+  if (address !== undefined && caFile !== undefined && caKeyFile !== undefined)
+    ensureProxyCertificate({ ...files, address, caFile, caKeyFile });
   const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
     throw new Error(`"${files.keyFile}" is not the key of "${files.certFile}"`);

@@ -4,8 +4,8 @@ import type { CliCommand } from '../shared/command.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { commandAction } from '../../terminal/output.ts';
 
-/** Commands that run a server. The CLI does not trace them: a worker sets up its own tracing, and the proxy has none. */
-export const SERVER_COMMANDS: readonly string[] = ['worker', 'zone-proxy'];
+/** Commands that run a server. The CLI does not trace them: a worker sets up its own tracing, and the others have none. */
+export const SERVER_COMMANDS: readonly string[] = ['serve', 'worker', 'zone-proxy'];
 
 interface WorkerFlags {
   readonly host?: string;

@@ -36,7 +36,10 @@ export function addInitCommand(program: CliCommand): void {
     .option('--ssh-from <cidrs>', 'IPv4 ranges that may connect by SSH (default: none)', commaList)
     .option('--bucket <name>', 'S3 bucket for zone state and backups (default: derived from the domain)')
     .option('--profile <name>', 'AWS profile (default: the credential chain of the AWS SDK)')
-    .option('--temporal <host:port>', 'Temporal server (default: localhost:7233)')
+    .option(
+      '--temporal <host:port>',
+      'Temporal server (default: the embedded one of "serve", at localhost:7233)',
+    )
     .option('--namespace <name>', 'Temporal namespace (default: default)')
     .option(
       '--zone-proxy <host:port>',
@@ -149,13 +152,12 @@ const sandboxSteps = (project: Project): string[] => [
 ];
 
 const awsSteps = (project: Project): string[] => [
-  'Check "temporal" and "zoneProxy" in the context: zones need a Temporal server, and a zone proxy',
-  'that has a TLS certificate and can be reached from AWS. Next steps (details in docs/aws.md):',
+  'Check "temporal" and "zoneProxy" in the context: zones must be able to reach the machine that runs',
+  '"serve" at "zoneProxy.address". Next steps (details in docs/aws.md):',
   ...formatCommandsWithComments([
     [commandLine(['context', 'use', project.context]), 'select the context'],
     [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
-    [commandLine(['worker']), 'keep running: executes the workflows'],
-    [commandLine(['zone-proxy']), 'keep running: connects zones to Temporal'],
+    [commandLine(['serve']), 'keep running: executes the operations'],
     [commandLine(['doctor', displayPath(project.zoneFile)]), 'list what is still missing'],
     ...zoneSteps(project),
   ]),

@@ -1,0 +1,62 @@
+/** Parses, binds and probes the `host:port` addresses of the servers. */
+import { once } from 'node:events';
+import { connect, createServer, type Server } from 'node:net';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+
+export interface ListenAddress {
+  /** The flag or context key that sets the address. */
+  readonly setting: string;
+  readonly address: string;
+}
+
+export interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** @throws {ClientError} unless the address is `host:port` */
+export function parseAddress({ setting, address }: ListenAddress): HostAndPort {
+  const [, host, port] = /^\[?([\w.:-]+?)\]?:(\d+)$/.exec(address) ?? [];
+  if (host === undefined || Number(port) > 65_535)
+    throw new ClientError(EXIT.usage, `Invalid ${setting} "${address}"`, {
+      expectation: 'address:port, e.g. 127.0.0.1:9466',
+    });
+  return { host: host === 'localhost' ? '127.0.0.1' : host, port: Number(port) };
+}
+
+/** @throws {ClientError} naming the setting, if the address cannot be bound */
+export async function listenOn(server: Server, address: ListenAddress): Promise<void> {
+  const { host, port } = parseAddress(address);
+  try {
+    await once(server.listen(port, host), 'listening');
+  } catch (cause) {
+    throw new ClientError(EXIT.usage, `Cannot listen on "${address.address}" (${address.setting})`, {
+      cause,
+      expectation: 'an address of this machine with a free port',
+    });
+  }
+}
+
+/** Binds all addresses at once and releases them, which also finds two settings with the same port. */
+export async function assertAddressesFree(addresses: readonly ListenAddress[]): Promise<void> {
+  const servers: Server[] = [];
+  try {
+    for (const address of addresses) {
+      const server = createServer((socket) => socket.destroy());
+      await listenOn(server, address);
+      servers.push(server);
+    }
+  } finally {
+    await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  }
+}
+
+export function acceptsConnections({ host, port }: HostAndPort): Promise<boolean> {
+  const socket = connect({ host, port });
+  return once(socket, 'connect', { signal: AbortSignal.timeout(2_000) })
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
+}

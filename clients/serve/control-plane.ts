@@ -1,0 +1,145 @@
+/** Starts the processes of `zonewright serve` in order, and stops them in reverse order. */
+import { mkdirSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import type { Client } from '@temporalio/client';
+import { msToTs } from '@temporalio/common/lib/time.js';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { createProgressEstimator, obtainToolByName } from '../../toolchain/index.ts';
+import { withLock } from '../../toolchain/lock.ts';
+import { setUpTemporalNamespace } from '../setup/temporal.ts';
+import { waitForShutdownSignal } from '../shutdown-signal.ts';
+import { assertAddressesFree, listenOn } from './addresses.ts';
+import { dataFolder } from './data-folder.ts';
+import { checkHealth, createHealthServer, type HealthReport } from './health.ts';
+import {
+  auxiliaryProcesses,
+  embeddedTemporalProcess,
+  essentialProcesses,
+  listenAddresses,
+  type ServeSettings,
+} from './processes.ts';
+import { SupervisedProcess } from './supervised-process.ts';
+
+/** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
+const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
+
+export interface ServeListeners {
+  readonly log: (line: string) => void;
+  /** Called once, when operations can run. */
+  readonly onReady: (healthUrl: string) => void;
+}
+
+/**
+ * Runs the control plane until SIGTERM or SIGINT.
+ *
+ * @throws {ClientError} if it already runs for this context, an address is in use, or an essential process cannot start
+ */
+export async function runControlPlane(settings: ServeSettings, listeners: ServeListeners): Promise<void> {
+  const folder = dataFolder(settings.context.name);
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+  } catch (cause) {
+    throw new ClientError(EXIT.usage, `Cannot create the data folder "${folder}"`, { cause });
+  }
+  await withLock(join(folder, 'serve.lock'), () => serveUntilSignalled(settings, listeners), {
+    onWait: (pid) => {
+      throw new ClientError(
+        EXIT.refused,
+        `Cannot serve context "${settings.context.name}": process ${pid} already serves it from "${folder}"`,
+        { expectation: 'one "zonewright serve" for each context; stop the other one first' },
+      );
+    },
+  });
+}
+
+async function serveUntilSignalled(settings: ServeSettings, { log, onReady }: ServeListeners): Promise<void> {
+  await assertAddressesFree(listenAddresses(settings));
+  const controlPlane = new ControlPlane(settings, log);
+  const server = createHealthServer(() => controlPlane.health());
+  await listenOn(server, { setting: '--health', address: settings.health });
+  const { address, family, port } = server.address() as AddressInfo;
+  const healthUrl = `http://${family === 'IPv6' ? `[${address}]` : address}:${port}/healthz`;
+  const signalled = waitForShutdownSignal();
+  try {
+    const started = controlPlane.start().then(() => onReady(healthUrl));
+    await Promise.race([signalled, started.then(() => signalled)]);
+  } finally {
+    server.close();
+    server.closeAllConnections();
+    await controlPlane.stop();
+  }
+}
+
+class ControlPlane {
+  readonly #settings: ServeSettings;
+  readonly #log: (line: string) => void;
+  readonly #stopping = new AbortController();
+  readonly #essential: readonly SupervisedProcess[];
+  readonly #auxiliary: readonly SupervisedProcess[];
+  #temporal: SupervisedProcess | undefined;
+  #client: Client | undefined;
+
+  constructor(settings: ServeSettings, log: (line: string) => void) {
+    this.#settings = settings;
+    this.#log = log;
+    this.#essential = essentialProcesses(settings).map((one) => new SupervisedProcess(one, log));
+    this.#auxiliary = auxiliaryProcesses(settings).map((one) => new SupervisedProcess(one, log));
+  }
+
+  health(): Promise<HealthReport> {
+    return checkHealth(this.#client, () =>
+      [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status),
+    );
+  }
+
+  async start(): Promise<void> {
+    if (this.#settings.context.temporal.embedded) await this.#startTemporal();
+    await this.#setUpNamespace();
+    this.#stopping.signal.throwIfAborted();
+    await Promise.all(this.#essential.map((one) => one.start()));
+    this.#stopping.signal.throwIfAborted();
+    // A failure is logged and shown by the health endpoint, and the process is restarted.
+    for (const one of this.#auxiliary) one.start().catch(() => {});
+  }
+
+  async stop(): Promise<void> {
+    this.#log('stopping');
+    this.#stopping.abort();
+    await Promise.all([...this.#auxiliary, ...this.#essential].map((one) => one.stop()));
+    await this.#client?.connection.close();
+    await this.#temporal?.stop();
+  }
+
+  async #startTemporal(): Promise<void> {
+    const { signal } = this.#stopping;
+    const program = await obtainToolByName('temporal', {
+      onProgress: createProgressEstimator(this.#log),
+      signal,
+    });
+    signal.throwIfAborted();
+    this.#temporal = new SupervisedProcess(
+      embeddedTemporalProcess(this.#settings.context, program),
+      this.#log,
+    );
+    await this.#temporal.start();
+  }
+
+  async #setUpNamespace(): Promise<void> {
+    // This client reads no payload, so it does not need the payload keys.
+    const { payloadEncryption: _, ...context } = this.#settings.context;
+    const client = await connectTemporal(context);
+    this.#client = client;
+    if (this.#stopping.signal.aborted) return client.connection.close();
+    await setUpTemporalNamespace(client);
+    if (context.temporal.embedded) await extendBuiltInRetention(client);
+  }
+}
+
+async function extendBuiltInRetention({ workflowService, options: { namespace } }: Client): Promise<void> {
+  const { config } = await workflowService.describeNamespace({ namespace });
+  if (Number(config?.workflowExecutionRetentionTtl?.seconds) !== RETENTION_SECONDS.builtIn) return;
+  const workflowExecutionRetentionTtl = msToTs(RETENTION_SECONDS.wanted * 1_000);
+  await workflowService.updateNamespace({ namespace, config: { workflowExecutionRetentionTtl } });
+}

@@ -1,0 +1,135 @@
+/** Defines the processes that `zonewright serve` runs. */
+import { join } from 'node:path';
+import { modulePath } from '../../bin/installation.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { acceptsConnections, parseAddress, type ListenAddress } from './addresses.ts';
+import { dataFolder } from './data-folder.ts';
+import type { ProcessDefinition } from './supervised-process.ts';
+
+export interface ServeSettings {
+  readonly context: ZonewrightContext;
+  /** The `address:port` of the health endpoint. */
+  readonly health: string;
+  /** The `address:port` of the metrics about operations and zones. */
+  readonly metrics: string;
+  /** The `address:port` of the Temporal worker's own metrics. */
+  readonly workerMetrics: string;
+  /** The notification config file. Without one, no notifications are sent. */
+  readonly notifyFile: string | undefined;
+  readonly slack: boolean;
+}
+
+const DYNAMIC_CONFIG = [
+  'frontend.ListWorkersEnabled=true',
+  'frontend.WorkerHeartbeatsEnabled=true',
+  'history.workflowIdReuseMinimalInterval="0s"',
+  'history.continueAsNewMinInterval="0s"',
+];
+
+const temporalAddress = ({ temporal }: ZonewrightContext): ListenAddress => ({
+  setting: '"temporal.address"',
+  address: temporal.address,
+});
+
+/** The embedded Temporal serves its UI only if `temporal.ui` is a loopback URL, because the UI has no login. */
+function temporalUiAddress({ temporal }: ZonewrightContext): ListenAddress | undefined {
+  const [, address] = /^http:\/\/((?:127\.[\d.]+|localhost):\d+)\/?$/.exec(temporal.ui ?? '') ?? [];
+  return address === undefined ? undefined : { setting: '"temporal.ui"', address };
+}
+
+/** The addresses on which `serve` and its processes listen. */
+export function listenAddresses({ context, health, metrics, workerMetrics }: ServeSettings): ListenAddress[] {
+  const { temporal, zoneProxy } = context;
+  return [
+    { setting: '--health', address: health },
+    { setting: '--metrics', address: metrics },
+    { setting: '--worker-metrics', address: workerMetrics },
+    ...(zoneProxy === undefined ? [] : [{ setting: '"zoneProxy.listen"', address: zoneProxy.listen }]),
+    ...(temporal.embedded ? [temporalAddress(context), temporalUiAddress(context) ?? []].flat() : []),
+  ];
+}
+
+/** This process's environment for the given context. By default it omits the Slack bot's credentials. */
+function environmentFor({ name }: ZonewrightContext, keepSlackSecrets = false): NodeJS.ProcessEnv {
+  const inherited = Object.entries(process.env).filter(
+    ([variable]) => keepSlackSecrets || !/^SLACK_(BOT_TOKEN|APP_TOKEN|SIGNING_SECRET)/.test(variable),
+  );
+  return { ...Object.fromEntries(inherited), ZONEWRIGHT_CONTEXT: name };
+}
+
+/** @param program the path of the `temporal` CLI */
+export function embeddedTemporalProcess(context: ZonewrightContext, program: string): ProcessDefinition {
+  const frontend = parseAddress(temporalAddress(context));
+  const uiAddress = temporalUiAddress(context);
+  const ui = uiAddress && parseAddress(uiAddress);
+  return {
+    name: 'temporal',
+    command: [
+      program,
+      'server',
+      'start-dev',
+      `--ip=${frontend.host}`,
+      `--port=${frontend.port}`,
+      ...(ui === undefined ? ['--headless'] : [`--ui-ip=${ui.host}`, `--ui-port=${ui.port}`]),
+      '--log-level=error',
+      `--db-filename=${join(dataFolder(context.name), 'temporal.db')}`,
+      '--sqlite-pragma=journal_mode=wal',
+      // A step that Temporal has acknowledged must survive a power failure, or its undo would be lost.
+      '--sqlite-pragma=synchronous=full',
+      ...DYNAMIC_CONFIG.map((setting) => `--dynamic-config-value=${setting}`),
+    ],
+    env: environmentFor(context),
+    ready: () => acceptsConnections(frontend),
+  };
+}
+
+const node = (source: string, ...args: string[]): string[] => [process.execPath, modulePath(source), ...args];
+const cli = (...args: string[]): string[] => node('clients/cli/main.ts', ...args);
+
+/** The processes without which no operation can run. */
+export function essentialProcesses({ context, workerMetrics }: ServeSettings): ProcessDefinition[] {
+  const env = environmentFor(context);
+  const worker = {
+    name: 'worker',
+    // `serve` runs one release at a time, so its version must become the current one after a downgrade too.
+    command: node('workers/main.ts', '--take-over', `--metrics=${workerMetrics}`),
+    env,
+    ready: /worker ready/,
+  };
+  const proxy = {
+    name: 'zone-proxy',
+    command: node('workers/zone-proxy.ts'),
+    env,
+    ready: /zone proxy ready/,
+  };
+  return context.zoneProxy === undefined ? [worker] : [worker, proxy];
+}
+
+/** The processes whose failure must not stop operations, as when Slack is unreachable. */
+export function auxiliaryProcesses({
+  context,
+  metrics,
+  notifyFile,
+  slack,
+}: ServeSettings): ProcessDefinition[] {
+  const env = environmentFor(context);
+  const processes: ProcessDefinition[] = [
+    { name: 'metrics', command: cli('metrics', 'serve', `--listen=${metrics}`), env, ready: /^metrics of / },
+  ];
+  if (notifyFile !== undefined)
+    processes.push({
+      name: 'notify',
+      command: cli('notify', 'serve', `--file=${notifyFile}`),
+      // The config file can name any variable as the source of a secret.
+      env: environmentFor(context, true),
+      ready: /^sending notifications /,
+    });
+  if (slack)
+    processes.push({
+      name: 'slack',
+      command: cli('slack', 'serve'),
+      env: environmentFor(context, true),
+      ready: /^the Slack bot is listening /,
+    });
+  return processes;
+}
