@@ -135,7 +135,8 @@ test('.dockerignore is an allowlist, so stray files such as secrets stay out of 
     .filter((line) => line !== '' && !line.startsWith('#'));
   assert.equal(all, '*');
   const taken = rules.filter((rule) => rule.startsWith('!')).map((rule) => rule.slice(1));
-  const sources = globSync('*/**/*.ts', { cwd: root, exclude: ['node_modules', 'test', 'bench', 'docs'] });
+  const exclude = ['node_modules', 'dist', 'test', 'bench', 'docs'];
+  const sources = globSync('*/**/*.ts', { cwd: root, exclude });
   const code = new Set(sources.map((path) => path.split('/')[0] ?? ''));
   assert.deepEqual(taken.toSorted(), ['package.json', 'package-lock.json', '.npmrc', ...code].toSorted());
 });

@@ -230,6 +230,12 @@ test('the summary lists the slowest file first, and every skipped test or suite 
   ]);
 });
 
+test('the summary repeats the first error of each failed file', async () => {
+  const result = await run('broken', "before(() => { throw new Error('no server'); }); test('a', () => {});");
+  const lines = summaryLines(new Map([['broken', result]])).filter(Boolean);
+  assert.deepEqual(lines.slice(-3), ['Failed files:', '  broken', '    a: Error: no server']);
+});
+
 test('the plan adds up the estimates, and accounts for unit tests running in parallel', () => {
   const unit = ['a', 'b', 'c', 'd'].map((path) => ({ path, stage: 'unit' as const, gateMinutes: 1 }));
   const lines = planLines([...unit, { path: 'e', stage: 'own zone', gateMinutes: 5 }], 2);

@@ -49,7 +49,13 @@ export function summaryLines(results: ReadonlyMap<string, FileResult>): string[]
     indent(reason),
     ...tests.map(({ path, name }) => `    ${path}: ${name}`),
   ]);
-  const failed = files.filter((file) => file.failed > 0).map(({ path }) => `  ${path}`);
+  // CI systems often keep only the end of a log, so the summary repeats how each file first failed.
+  const failed = files
+    .filter((file) => file.failed > 0)
+    .flatMap(({ path, failures }) => [
+      `  ${path}`,
+      ...failures.slice(0, 1).map(({ name, error }) => `    ${name}: ${describe(error).split('\n', 1)[0]}`),
+    ]);
   const section = (title: string, lines: readonly string[]) =>
     lines.length > 0 ? ['', title, ...lines] : [];
   return [

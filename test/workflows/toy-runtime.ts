@@ -297,7 +297,10 @@ export async function realServer(
   });
 }
 
-/** Retries the start: the SDK allows five seconds, which is too short on a busy machine. */
+/**
+ * Retries the start after any error. The SDK's deadlines for starting and connecting are too short on a busy machine, and
+ * another test can take one of the server's ports before the server listens on it.
+ */
 async function startWithRetries(
   start: () => Promise<TestWorkflowEnvironment>,
 ): Promise<TestWorkflowEnvironment> {
@@ -305,7 +308,7 @@ async function startWithRetries(
     try {
       return await start();
     } catch (error) {
-      if (attempt === 10 || !/did not start within/.test(String(error))) throw error;
+      if (attempt === 10) throw error;
     }
   }
 }
