@@ -33,6 +33,7 @@ import { lego, pebble } from './pebble.ts';
 import { promtool } from './promtool.ts';
 import { skopeo } from './skopeo.ts';
 import { temporal } from './temporal.ts';
+import { postgresql, temporalServer, temporalSqlTool } from './temporal-cluster.ts';
 import { temporalTestServer } from './temporal-test-server.ts';
 import { type ObtainOptions, type Tool, ToolUnavailableError } from './tool.ts';
 import { unbound } from './unbound.ts';
@@ -48,6 +49,9 @@ export const TOOLS = {
   go,
   temporal,
   'temporal-test-server': temporalTestServer,
+  'temporal-server': temporalServer,
+  'temporal-sql-tool': temporalSqlTool,
+  postgresql,
   java,
   maven,
   etcd,
@@ -106,7 +110,10 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'chromium',
   'compose-spec',
   'ministack',
+  'postgresql',
   'promtool',
+  'temporal-server',
+  'temporal-sql-tool',
   'zlint',
 ];
 

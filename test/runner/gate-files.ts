@@ -136,6 +136,7 @@ export const GATE_FILES = {
   // Last, because the hostile account removes the baked images.
   alone: {
     'test/services/hollow.test.ts': 1,
+    'test/system/temporal-cluster.test.ts': 2,
     'test/zone/recovery.test.ts': 10,
     'test/system/installed-package.test.ts': 8,
     'test/system/upgrade-from-0.1.0.test.ts': 16,
