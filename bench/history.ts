@@ -93,13 +93,3 @@ export async function latestOperation(type: string): ReturnType<typeof readOpera
     await client.connection.close();
   }
 }
-
-/** Seconds of an operation during which no activity of these types was running. */
-export function secondsOutside({ seconds, activities }: OperationFigures, types: RegExp): number {
-  let [covered, until] = [0, 0];
-  for (const { from, to } of activities.filter(({ type }) => types.test(type))) {
-    covered += Math.max(0, to - Math.max(from, until));
-    until = Math.max(until, to);
-  }
-  return seconds - covered;
-}

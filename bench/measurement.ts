@@ -1,6 +1,6 @@
 /** The results of a benchmark: named values, each sampled once or more. */
 
-export type Unit = 's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'lines' | 'per s';
+export type Unit = 's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'resources' | 'per s';
 
 export interface Measurement {
   readonly name: string;
@@ -48,7 +48,7 @@ export function median(values: readonly number[]): number {
 export const measurementKey = ({ group, name }: Pick<Measurement, 'group' | 'name'>): string =>
   group === undefined ? name : `${group}/${name}`;
 
-const COUNTS: readonly Unit[] = ['calls', 'events', 'lines'];
+const COUNTS: readonly Unit[] = ['calls', 'events', 'resources'];
 
 /** Formats a count as a whole number, and any other value with its unit and up to three significant digits. */
 export function formatValue(value: number, unit: Unit): string {

@@ -19,7 +19,7 @@ export interface Entry {
   /** For example `2026-12`. */
   readonly month: string;
   readonly computer: Computer;
-  /** The higher of the load averages before and after the run. */
+  /** The load average before the run, which shows whether the computer was idle. */
   readonly load: number;
   /** A caveat about these figures, added to the file manually. The next run drops it. */
   readonly note?: string;
@@ -61,7 +61,7 @@ export function saveResult(result: BenchResult, file = RESULTS_FILE): void {
     release,
     month: startedAt.slice(0, 7),
     computer,
-    load: Math.max(load.before, load.after),
+    load: load.before,
     figures,
   };
   const { benchmarks, manual } = readResults(file);

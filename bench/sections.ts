@@ -37,6 +37,9 @@ const columnPerGroup = (groups: Labels, names: Labels): Table => ({
   ]),
 });
 
+const operationRow = (label: string, type: string, baselineKey: string) =>
+  [label, `${type}/time`, baselineKey, `${type}/S3 calls`, `${type}/other AWS calls`] as const;
+
 export interface RolloutTool {
   readonly label: string;
   /** The name of the measurement of its duration. */
@@ -72,79 +75,57 @@ const ROUTED = {
     '200 sequential registrations/until routed, 99th percentile',
 };
 
-const BACKUP = list('', {
-  ...same('backup', 'etcdctl snapshot save and upload', 'peak memory'),
-  'proof (restoring and comparing)': 'proof',
-});
-
 /** By benchmark name, in the order of the page. */
 export const SECTIONS: Readonly<Record<string, Section>> = {
   start: {
     method:
-      'The demo, `npm start -- --once`, with all tools cached. Times count from the start of the command. The demo runs the delays of the AWS emulator five times faster than the other benchmarks. See also [First start](#first-start).',
+      'The demo, `npm start -- --once`, with all tools cached and no image baked. Times count from the start of the command. The baseline is the start of the sandbox, before any operation. The demo runs the delays of the AWS emulator five times faster than the other benchmarks. See also [First start](#first-start).',
     tables: [
-      columnPerGroup(same('image not baked', 'image baked'), same('until the zone is ready', 'whole demo')),
+      list('', {
+        'until the sandbox is up': 'sandbox up, while the recipe is packed',
+        ...same('until the zone is ready', 'whole demo'),
+      }),
     ],
   },
   operations: {
     method:
-      'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. The count of AWS calls includes those that the machines make. "Control plane" here means the CLI and the Temporal workers, not the Kubernetes control plane.',
+      'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. Calls are those of the CLI and the Temporal workers, without those of machines. The baselines are the boot and the termination of a plain instance in the same sandbox. The roll replaces five instances under 200 requests per second, with a soak of one second; its baseline is the part of the roll in which the new instances start. The backup includes its test restore, and the restore replaces the director. This etcd is almost empty: see [backup](#backup) for a large one.',
     tables: [
-      rowPerGroup('operation', same('BakeAmi', 'CreateZone', 'NodeJoin', 'NodeRemove', 'DestroyZone'), {
-        time: 'command',
-        'AWS calls': 'calls to AWS',
-      }),
+      {
+        head: ['operation', 'time', 'baseline', 'S3 calls', 'other AWS calls'],
+        rows: [
+          operationRow('bake the zone image (baseline: boot)', 'BakeAmi', 'boot'),
+          operationRow('create the zone (boot)', 'CreateZone', 'boot'),
+          operationRow('add a worker node (boot)', 'NodeJoin', 'boot'),
+          operationRow('remove a worker node (termination)', 'NodeRemove', 'termination'),
+          operationRow(
+            'roll a service (instance start)',
+            'RollingServiceUpdate',
+            'RollingServiceUpdate/starting new instances',
+          ),
+          operationRow('restore etcd (boot)', 'EtcdRestore', 'boot'),
+        ],
+      },
       list('', {
-        'CreateZone: control plane calls, without S3': 'CreateZone/control plane calls, without S3',
-        'CreateZone: control plane S3 calls per resource': 'CreateZone/control plane S3 calls per resource',
-        'NodeJoin: time beyond the boot of the machine': 'NodeJoin/overhead beyond the boot',
-        'memory (RSS) of the Temporal workers, just started':
-          'memory before the first operation/workers: node main.ts',
-        'memory of the director': 'memory with the zone up/director: all',
-        'memory of both worker nodes': 'memory with the zone up/worker node: all',
-        'memory of the border': 'memory with the zone up/border: all',
-        'memory of the whole sandbox with the zone': 'memory with the zone up/whole sandbox, RSS',
+        'time to back up etcd': 'EtcdBackupRestore/time',
+        'requests during the roll': 'RollingServiceUpdate/requests',
+        'failed requests during the roll': 'RollingServiceUpdate/failed requests',
       }),
     ],
   },
-  production: {
+  bake: {
     method:
-      'Runs operations on a zone with three directors that have etcd volumes, three worker nodes and one border. Calls are those of the CLI and the Temporal workers. Overhead is the time in which no activity waited for AWS or for a boot.',
+      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and role, and boots the new image to test it; its time leaves out that test, but its calls include it. In a second build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
     tables: [
-      rowPerGroup(
-        'operation',
-        same(
-          'CreateZone',
-          'UpdateZone without changes',
-          'NodeJoin',
-          'NodeRemove',
-          'PromoteZone',
-          'NodeReplace of a director',
-          'DestroyZone',
-        ),
-        { time: 'command', 'S3 calls': 'calls to S3', 'other AWS calls': 'other calls to AWS' },
-      ),
-      list('', {
-        'CreateZone: overhead': 'CreateZone/overhead',
-        'NodeJoin: overhead': 'NodeJoin/overhead',
-        'NodeRemove: the workflow alone': 'NodeRemove/whole operation',
-        'DestroyZone: the workflow without its two sweeps': 'DestroyZone/without the sweeps',
+      columnPerGroup(same('zonewright', 'Packer'), {
+        ...same('time', 'S3 calls', 'other AWS calls'),
+        'instances left behind after the kill': 'instances left',
+        'other resources left behind after the kill': 'other resources left',
       }),
-    ],
-  },
-  roll: {
-    method:
-      'Rolls a service on sandbox machines while it receives 200 requests per second through the border. The time includes a soak of one second.',
-    tables: [
-      rowPerGroup(
-        'instances',
-        { 5: 'n = 5', 20: 'n = 20' },
-        {
-          time: 'whole operation',
-          'of which instance start-up': 'starting new instances',
-          ...same('requests', 'failed requests'),
-        },
-      ),
+      list("waits in zonewright's time", {
+        'until EC2 accepts the new instance profile': 'zonewright/instance profile',
+        'two sweeps for leftover resources': 'zonewright/sweeps',
+      }),
     ],
   },
   'hollow-roll': {
@@ -165,108 +146,25 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   backup: {
     method:
-      "Backs up an etcd with 400 MB of values to the sandbox's S3 server. Peak memory is what the backup adds to its process.",
-    tables: [BACKUP],
-  },
-  'large-backup': {
-    method: 'The method of [backup](#backup), with 8 GB of values.',
-    tables: [BACKUP],
-  },
-  monitoring: {
-    method:
-      'The cost of `monitoring: true` on each machine of an idle zone, summed over all monitoring and log agents.',
+      "Backs up an etcd with 400 MB of values to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",
     tables: [
-      rowPerGroup(
-        'machine',
-        { border: 'border', director: 'director', 'worker node': 'worker' },
-        { memory: 'memory: all', 'CPU time per minute': 'CPU time: all' },
-      ),
+      {
+        head: ['', 'zonewright', 'baseline'],
+        rows: [
+          [
+            'backup (baseline: `etcdctl snapshot save` and upload)',
+            'backup',
+            'etcdctl snapshot save and upload',
+          ],
+          [
+            'proof (download and `etcdutl snapshot restore`)',
+            'proof',
+            'download and etcdutl snapshot restore',
+          ],
+        ],
+      },
+      list('', same('peak memory')),
     ],
-  },
-  logs: {
-    method:
-      "One machine writes 10,000 log lines per second for a minute to the zone's log store. Each search then covers all 600,000 lines.",
-    tables: [
-      columnPerGroup(
-        { 'from a container': 'from a container', 'from a systemd unit': 'from a unit' },
-        same(
-          'lines lost',
-          'until the last line is searchable',
-          'sender CPU time',
-          'sender memory',
-          'search for words',
-          'search by pattern',
-          'store size',
-        ),
-      ),
-    ],
-  },
-  watch: {
-    method:
-      "Counts the billable Temporal actions of an idle, watched zone for 20 minutes, from the server's own metric, and scales them to a day. Hourly work adds about 60 actions per day.",
-    tables: [list('', same('Temporal actions per day'))],
-  },
-  histories: {
-    method:
-      'Counts the newest recorded history of each operation in `test/fixtures/histories`. The limit for one run is 2,000 events.',
-    tables: [
-      rowPerGroup(
-        'operation',
-        same(
-          'BakeAmi',
-          'CreateZone',
-          'DestroyZone',
-          'NodeJoin',
-          'NodeRemove',
-          'ApplyServices',
-          'RollingServiceUpdate',
-          'EtcdBackupRestore',
-          'EtcdRestore',
-        ),
-        same('events', 'activities'),
-      ),
-    ],
-  },
-  temporal: {
-    method:
-      "The latency of Temporal itself: the sandbox's server, one Temporal worker, and activities that do nothing.",
-    tables: [
-      list(
-        '',
-        same('an empty workflow', 'one activity', 'one local activity', 'activities, 100 at the same time'),
-      ),
-    ],
-  },
-  commands: {
-    method: 'The CPU time of CLI commands with no server running, which is their start-up cost.',
-    tables: [
-      list('command', {
-        'an empty Node process': 'an empty Node process',
-        '`--help`': '--help',
-        '`op list`': 'op list',
-        '`zone list`': 'zone list',
-        '`zone plan`': 'zone plan examples/zone.yaml',
-      }),
-    ],
-  },
-  sandbox: {
-    method: 'Starts and stops the sandbox, with all tools cached.',
-    tables: [list('', { '`sandbox up`': 'up', '`sandbox down`': 'down' })],
-  },
-  boot: {
-    method:
-      'Boots the source image as a sandbox machine, timed from `RunInstances`. The baseline is the same image in a bare `systemd-nspawn` container, without cloud-init or network.',
-    tables: [
-      list('', {
-        'baseline reaches multi-user.target': 'bare systemd-nspawn to multi-user',
-        'machine reaches multi-user.target': 'multi-user',
-        'cloud-init has finished': 'cloud-init done',
-      }),
-    ],
-  },
-  pack: {
-    method: 'Packs the recipe of the zone image into its archive.',
-    tables: [list('', same('empty cache', 'unchanged recipe', 'tar with gzip -1', 'size'))],
   },
 };
 

@@ -26,17 +26,19 @@ const not =
     !one(activity);
 
 const CREATING = type(/\.(create|ready)$/);
-const SWEEPS = ['two sweeps for leftovers', type(/^sweep$/)] as const;
+export const SWEEPS: Matches = type(/^sweep$/);
+export const WAIT_FOR_PROFILE: Matches = summary(/^starting the builder/);
+export const BOOT_TEST: Matches = summary(/^(booting the new image|waiting for boot test)/);
 
 export const BAKE_STAGES: Stages = [
   ['network of the builder', both(type(NETWORK), CREATING)],
   ['role and instance profile', both(type(/^(role|instance-profile)\./), CREATING)],
-  ['builder launched (EC2 sees a new profile after 15 s)', summary(/^starting the builder/)],
+  ['builder launched (EC2 sees a new profile after 15 s)', WAIT_FOR_PROFILE],
   ['builder runs until power-off', summary(/^waiting for builder/)],
   ['image', type(/^image\.(create|ready)$/)],
-  ['boot test', summary(/^(booting the new image|waiting for boot test)/)],
+  ['boot test', BOOT_TEST],
   ['deleting temporary resources', type(/\.delete$/)],
-  SWEEPS,
+  ['two sweeps for leftovers', SWEEPS],
 ];
 
 const PODS = summary(/^routing pods/);
@@ -55,13 +57,6 @@ export const CREATE_STAGES: Stages = [
     type(/^(etcd\.health|(apiserver|components|node)\.ready)$/),
   ],
   ['health check: test pod', type(/^pod\.answers$/)],
-];
-
-export const DESTROY_STAGES: Stages = [
-  ['machines', type(/^instance\./)],
-  ['deleting all resources', type(/\.delete$/)],
-  ['deleting the objects of machines', type(/^store\.purge$/)],
-  SWEEPS,
 ];
 
 export const JOIN_STAGES: Stages = [

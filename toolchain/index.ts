@@ -29,6 +29,7 @@ import {
 } from './monitoring.ts';
 import { node } from './node.ts';
 import { oauth2Proxy } from './oauth2-proxy.ts';
+import { packer } from './packer.ts';
 import { lego, pebble } from './pebble.ts';
 import { promtool } from './promtool.ts';
 import { skopeo } from './skopeo.ts';
@@ -90,6 +91,7 @@ export const TOOLS = {
   helm,
   'add-ons': addOns,
   'argo-rollouts': argoRollouts,
+  packer,
 } as const satisfies Record<string, Tool>;
 
 export type ToolName = keyof typeof TOOLS;
@@ -110,6 +112,7 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'chromium',
   'compose-spec',
   'ministack',
+  'packer',
   'postgresql',
   'promtool',
   'temporal-server',

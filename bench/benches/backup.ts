@@ -1,8 +1,10 @@
-import { CreateBucketCommand, type S3Client } from '@aws-sdk/client-s3';
+import { CreateBucketCommand, GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createReadStream, rmSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
@@ -19,29 +21,19 @@ import { type Measurement, Measurements } from '../measurement.ts';
 import type { BackupCost, BackupTask } from './backup-process.ts';
 
 const BASELINE = 'etcdctl snapshot save and upload';
-/** The largest database size that etcd's documentation recommends. */
-const LARGEST_MEGABYTES = 8_000;
+const RESTORE_BASELINE = 'download and etcdutl snapshot restore';
+const MEGABYTES = 400;
 
-export const backup = backupOf('backup', 400);
-export const largeBackup = backupOf('large-backup', LARGEST_MEGABYTES, 1);
+export const backup: Bench = {
+  name: 'backup',
+  what: `Backup and test restore of ${MEGABYTES} MB of etcd values, compared with etcdctl and etcdutl`,
+  run: measure,
+};
 
-/** @param maxRepeat upper limit on the number of repetitions */
-function backupOf(name: string, megabytes: number, maxRepeat = Infinity): Bench {
-  return {
-    name,
-    what: `Backup of ${megabytes} MB of etcd values, compared with etcdctl and an upload`,
-    run: ({ repeat, say }) => measure(megabytes, { repeat: Math.min(repeat, maxRepeat), say }),
-  };
-}
-
-async function measure(megabytes: number, { repeat, say }: BenchOptions): Promise<readonly Measurement[]> {
+async function measure({ repeat, say }: BenchOptions): Promise<readonly Measurement[]> {
   const figures = new Measurements();
-  const etcd = await startEtcd(
-    `--quota-backend-bytes=${2 * LARGEST_MEGABYTES * 1_000_000}`,
-    // Compact often: otherwise the write-ahead log doubles the disk and memory use.
-    '--snapshot-count=500',
-    '--snapshot-catchup-entries=100',
-  );
+  // Compact often: otherwise the write-ahead log doubles the disk and memory use.
+  const etcd = await startEtcd('--snapshot-count=500', '--snapshot-catchup-entries=100');
   // Bypass the AWS API proxy: real S3 has none, and its time would count as the backup's.
   const server = await startS3(etcd.folder, true);
   const store = {
@@ -59,7 +51,7 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
     const manifest = manifestOfZone(bucket);
     const name = { bucket, key: manifestKey(manifest.zone) };
     await putObject(s3, name, JSON.stringify(manifest), undefined, new AbortController());
-    for (let n = 0; n < megabytes; n++) await etcd.client.put(`key-${n}`).value(randomBytes(1_000_000));
+    for (let n = 0; n < MEGABYTES; n++) await etcd.client.put(`key-${n}`).value(randomBytes(1_000_000));
     for (let round = 1; round <= repeat; round++) {
       measureBackup(figures, {
         access: etcd.access,
@@ -71,6 +63,7 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
         backup: `backup-${round}`,
       });
       await measureEtcdctl(figures, s3, etcd, bucket, round);
+      await measureEtcdutl(figures, s3, etcd, bucket, round);
       say(`${round} of ${repeat}`);
     }
   } finally {
@@ -105,7 +98,7 @@ function measureBackup(figures: Measurements, task: BackupTask) {
   figures.add('CPU time', cost.processorSeconds, { unit: 's' });
   figures.add('peak memory', cost.mebibytes, { unit: 'MiB', target: 64 });
   figures.add('size', cost.bytes / 2 ** 20, { unit: 'MiB' });
-  figures.add('proof', cost.proofSeconds, { unit: 's' });
+  figures.add('proof', cost.proofSeconds, { unit: 's', baseline: RESTORE_BASELINE });
 }
 
 async function measureEtcdctl(
@@ -131,4 +124,21 @@ async function measureEtcdctl(
     await uploadStream(s3, { bucket, key: `saved-${round}.db` }, source, { signal });
   });
   rmSync(file);
+}
+
+async function measureEtcdutl(
+  figures: Measurements,
+  s3: S3Client,
+  etcd: TestEtcd,
+  bucket: string,
+  round: number,
+) {
+  const [file, data] = [join(etcd.folder, 'downloaded.db'), join(etcd.folder, 'restored')];
+  const etcdutl = await obtainToolByName('etcdutl');
+  await figures.time(RESTORE_BASELINE, async () => {
+    const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: `saved-${round}.db` }));
+    await writeFile(file, Body as Readable);
+    execFileSync(etcdutl, ['snapshot', 'restore', file, `--data-dir=${data}`], { stdio: 'ignore' });
+  });
+  for (const path of [file, data]) rmSync(path, { recursive: true });
 }

@@ -7,8 +7,6 @@ import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
 import { Measurements } from '../measurement.ts';
 
-type Phases = readonly (readonly [phase: string, end: RegExp])[];
-
 /** The output lines of `npm start` that end each phase, in order. */
 const ZONE_READY = ['zone creation', /^ {2}the zone is ready after /] as const;
 const CHAPTER = (name: string) => [name, new RegExp(`^  ${name}: `)] as const;
@@ -21,7 +19,7 @@ const CHAPTERS = [
 ] as const;
 const FINISHED = ['summary', /^The demo finished after /] as const;
 const DOWN = ['sandbox down', /^✓ sandbox down/] as const;
-const UNBAKED_PHASES: Phases = [
+const PHASES: readonly (readonly [phase: string, end: RegExp])[] = [
   ['sandbox up, while the recipe is packed', /^Temporal UI:/],
   ['uploading the recipe', /^ {2}workflow BakeAmi,/],
   ['bake', /^ {2}workflow CreateZone,/],
@@ -30,29 +28,17 @@ const UNBAKED_PHASES: Phases = [
   FINISHED,
   DOWN,
 ];
-const BAKED_PHASES: Phases = [
-  ['sandbox up', /^Temporal UI:/],
-  ['finding the image of the recipe', /^ {2}workflow CreateZone,/],
-  ZONE_READY,
-  ...CHAPTERS,
-  FINISHED,
-  DOWN,
-];
-
-const UNBAKED = 'image not baked';
-const BAKED = 'image baked';
 
 export const start: Bench = {
   name: 'start',
-  what: 'The demo, `npm start -- --once`, with and without a baked image',
+  what: 'The demo, `npm start -- --once`, from a cache that holds only tools',
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
       await resetSandbox();
       const cache = cacheOfToolsOnly();
       try {
-        await once({ group: UNBAKED, target: 300 }, UNBAKED_PHASES, cache, figures);
-        await once({ group: BAKED, target: 120 }, BAKED_PHASES, cache, figures);
+        await once(cache, figures);
       } finally {
         rmSync(cache, { recursive: true, force: true });
       }
@@ -62,20 +48,15 @@ export const start: Bench = {
   },
 };
 
-async function once(
-  { group, target }: { readonly group: string; readonly target: number },
-  phases: Phases,
-  cache: string,
-  figures: Measurements,
-): Promise<void> {
+async function once(cache: string, figures: Measurements): Promise<void> {
   const { lines } = await runCli(['start', '--once'], { ZONEWRIGHT_CACHE: cache });
   let before = 0;
-  for (const [phase, end] of phases) {
+  for (const [phase, end] of PHASES) {
     const line = lines.find(({ text }) => end.test(text));
     if (!line) throw new Error(`Cannot tell when "${phase}" ended: expected a line like ${end}`);
-    figures.add(phase, line.at - before, { unit: 's', group });
-    if (phase === ZONE_READY[0]) figures.add('until the zone is ready', line.at, { unit: 's', group });
-    if (phase === FINISHED[0]) figures.add('whole demo', line.at, { unit: 's', group, target });
+    figures.add(phase, line.at - before, { unit: 's' });
+    if (phase === ZONE_READY[0]) figures.add('until the zone is ready', line.at, { unit: 's' });
+    if (phase === FINISHED[0]) figures.add('whole demo', line.at, { unit: 's', target: 300 });
     before = line.at;
   }
 }

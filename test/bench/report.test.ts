@@ -55,19 +55,22 @@ test('a run replaces the figures of its benchmark and keeps all others', (t) => 
   t.after(() => rmSync(folder, { recursive: true }));
   const file = join(folder, 'results.json');
   copyFileSync(RESULTS_FILE, file);
-  const result = resultOf('sandbox', [
-    { name: 'up', unit: 's', values: [7, 9, 8] },
-    { name: 'up: not published', unit: 's', values: [1] },
+  const result = resultOf('backup', [
+    { name: 'backup', unit: 's', values: [7, 9, 8] },
+    { name: 'not published', unit: 's', values: [1] },
   ]);
   saveResult(result, file);
 
   const [before, after] = [readResults(), readResults(file)];
-  assert.deepEqual(after.benchmarks['sandbox']?.figures, { up: { median: 8, unit: 's', samples: 3 } });
-  assert.deepEqual({ ...after.benchmarks, sandbox: null }, { ...before.benchmarks, sandbox: null });
+  assert.deepEqual(after.benchmarks['backup']?.figures, { backup: { median: 8, unit: 's', samples: 3 } });
+  assert.deepEqual({ ...after.benchmarks, backup: null }, { ...before.benchmarks, backup: null });
   assert.deepEqual(after.manual, before.manual);
   const page = renderPage(after);
-  assert.match(page, /^\| `sandbox up` \| 8\.00 s \|\n\| `sandbox down` \| not measured \|$/m);
-  assert.match(page, /January 2030, before release 9\.0\.0; 2 cores of Z80, .*; load average 2; 3 samples/);
+  assert.match(page, /^\| backup .* \| 8\.00 s \| not measured \|$/m);
+  assert.match(
+    page,
+    /January 2030, before release 9\.0\.0; 2 cores of Z80, .*; load average 1 at the start; 3 samples/,
+  );
 });
 
 test('the page and its chart are current (to update them: node bench/report.ts)', () => {

@@ -1,0 +1,147 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { stringify } from 'yaml';
+import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
+import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import type { Bench } from '../bench.ts';
+import { callsSince, lastSequence, ownCalls } from '../calls.ts';
+import { runCli } from '../cli.ts';
+import { latestOperation, stage } from '../history.ts';
+import { withSandbox } from '../home.ts';
+import { createLaunchTarget, ec2Client, until, type LaunchTarget } from '../launch.ts';
+import { Measurements } from '../measurement.ts';
+import { runPacker, startPacker, type PackerBuild } from '../packer.ts';
+import { BOOT_TEST, SWEEPS, WAIT_FOR_PROFILE } from '../stages.ts';
+
+/** The kinds of resource that a bake is meant to leave. */
+const RESULTS = new Set(['image', 'snapshot', 's3-prefix']);
+
+interface ImageBuilder {
+  readonly name: string;
+  /** Builds an image that differs from all others by `label`, and returns the seconds that this took. */
+  build(label: string): Promise<number>;
+  /** Starts a build, kills the tool with SIGKILL once `moment` has passed, and then finishes the build as its user would. */
+  buildWithKill(label: string, moment: () => Promise<void>): Promise<void>;
+}
+
+export const bake: Bench = {
+  name: 'bake',
+  what: 'A small image from zonewright and from Packer: time, AWS calls, and leftovers after kill -9',
+  async run({ repeat, say }) {
+    await obtainToolByName('packer');
+    await resetSandbox();
+    const figures = new Measurements();
+    const folder = mkdtempSync(join(tmpdir(), 'zonewright-bake-'));
+    try {
+      await withSandbox(async (state) => {
+        const ec2 = ec2Client(state);
+        const target = await createLaunchTarget(ec2, state);
+        ec2.destroy();
+        for (let round = 1; round <= repeat; round++)
+          for (const tool of [packer(state, target, folder), zonewright(folder, figures)]) {
+            await measureBuild(state, tool, `whole-${round}`, figures);
+            await measureKill(state, tool, `killed-${round}`, figures);
+            say(`${tool.name}: ${round} of ${repeat}`);
+          }
+      });
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+    return figures.all();
+  },
+};
+
+async function measureBuild(state: SandboxState, tool: ImageBuilder, label: string, figures: Measurements) {
+  const group = tool.name;
+  const before = lastSequence(await callsSince(state, 0));
+  figures.add('time', await tool.build(label), { unit: 's', group });
+  const { s3, others } = ownCalls(await callsSince(state, before));
+  figures.add('S3 calls', s3, { unit: 'calls', group });
+  figures.add('other AWS calls', others, { unit: 'calls', group });
+}
+
+async function measureKill(state: SandboxState, tool: ImageBuilder, label: string, figures: Measurements) {
+  const known = new Set((await inventory(state)).map(({ id }) => id));
+  const added = async (): Promise<InventoryItem[]> =>
+    (await inventory(state)).filter(({ id, kind }) => !known.has(id) && !RESULTS.has(kind));
+  const before = lastSequence(await callsSince(state, 0));
+  await tool.buildWithKill(label, async () => {
+    await until('the builder to be launched', 120_000, async () =>
+      (await callsSince(state, before)).some(
+        ({ action, status }) => action === 'RunInstances' && status === 200,
+      ),
+    );
+    await sleep(1_000);
+  });
+  const left = await added();
+  const about = { unit: 'resources', group: tool.name } as const;
+  figures.add('instances left', left.filter(({ kind }) => kind === 'instance').length, about);
+  figures.add('other resources left', left.filter(({ kind }) => kind !== 'instance').length, about);
+}
+
+async function inventory({ awsEndpoint }: SandboxState): Promise<InventoryItem[]> {
+  const response = await fetch(`${awsEndpoint}/_sandbox/inventory`);
+  if (!response.ok) throw new Error(`Cannot list resources: the AWS API proxy returned ${response.status}`);
+  return (await response.json()) as InventoryItem[];
+}
+
+const commandsFor = (label: string): string => `echo ${label} > /etc/bench`;
+
+function packer(state: SandboxState, target: LaunchTarget, folder: string): ImageBuilder {
+  const buildOf = (label: string): PackerBuild => ({
+    state,
+    target,
+    folder,
+    imageName: `packer-${label}`,
+    commands: commandsFor(label),
+  });
+  return {
+    name: 'Packer',
+    async build(label) {
+      const began = performance.now();
+      await runPacker(buildOf(label));
+      return (performance.now() - began) / 1000;
+    },
+    async buildWithKill(label, moment) {
+      const { pid } = await startPacker(buildOf(label));
+      if (pid === undefined) throw new Error('Cannot start Packer');
+      await moment().finally(() => process.kill(-pid, 'SIGKILL'));
+      await runPacker(buildOf(label));
+    },
+  };
+}
+
+function zonewright(folder: string, figures: Measurements): ImageBuilder {
+  const name = 'zonewright';
+  const bakeCommand = (label: string): string[] => {
+    const recipe = mkdtempSync(join(folder, 'recipe-'));
+    const settings = { name: 'bench', instanceType: 't3.medium', install: 'install.sh' };
+    writeFileSync(join(recipe, 'recipe.yaml'), stringify(settings));
+    writeFileSync(join(recipe, 'install.sh'), `#!/bin/sh\n${commandsFor(label)}\n`, { mode: 0o755 });
+    return ['image', 'bake', recipe, '--yes', '--on-failure', 'roll-back'];
+  };
+  return {
+    name,
+    async build(label) {
+      const { seconds } = await runCli(bakeCommand(label));
+      const operation = await latestOperation('BakeAmi');
+      const about = { unit: 's', group: name } as const;
+      figures.add('instance profile', stage(operation, WAIT_FOR_PROFILE) ?? 0, about);
+      figures.add('sweeps', stage(operation, SWEEPS) ?? 0, about);
+      return seconds - (stage(operation, BOOT_TEST) ?? 0);
+    },
+    async buildWithKill(label, moment) {
+      const { stdout } = await runCli([...bakeCommand(label), '--detach']);
+      await moment();
+      const workers = readSandboxState()?.processes.find((one) => one.name === 'workers');
+      if (workers === undefined) throw new Error('Cannot kill the Temporal workers: the sandbox has none');
+      process.kill(workers.pid, 'SIGKILL');
+      await runCli(['sandbox', 'up']);
+      await runCli(['op', 'show', stdout.trim(), '--follow']);
+    },
+  };
+}
