@@ -12,6 +12,7 @@ export interface DiscoveryAccess {
 
 const PROBE_MS = 3_000;
 const CALL_MS = 5_000;
+const MAX_RESPONSE_BYTES = 256 * 2 ** 20;
 
 /**
  * Connects to the first discovery etcd member that completes a quorum read. The caller must close the client. Each call
@@ -58,6 +59,8 @@ function connect({ caFile, certFile, keyFile }: DiscoveryAccess, endpoint: strin
       'grpc.enable_http_proxy': 0,
       // Member certificates include this name as well as their IP addresses, which the client cannot verify.
       'grpc.ssl_target_name_override': 'localhost',
+      // A snapshot has about 500 bytes for each service instance. The default limit is 4 MiB.
+      'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
       // Keepalives detect a member whose machine has vanished. etcd rejects intervals below 5 s.
       'grpc.keepalive_time_ms': 10_000,
       'grpc.keepalive_timeout_ms': 3_000,

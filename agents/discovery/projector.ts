@@ -79,8 +79,13 @@ async function projectOnce(
   );
   silence.note(projection, now);
   const settled = nextRoutingTable({ ...projection, current, silentSince: silence.since, now });
-  for (const name of serviceNames(stored, settled.services))
-    await writeService(client, name, stored, settled.services.get(name));
+  // Grouped by key, not by parsed service, so that services with unreadable keys are included.
+  const storedByService = Map.groupBy(
+    stored,
+    ({ key }) => key.slice(SERVICES_PREFIX.length).split('/')[0] ?? '',
+  );
+  for (const name of new Set([...storedByService.keys(), ...settled.services.keys()]))
+    await writeService(client, name, storedByService.get(name) ?? [], settled.services.get(name));
   await writeFindings(client, at('/projector/'), settled, current, [...projection.problems, ...problems]);
   // DNS records come last, so that they never delay the routers.
   await syncDnsRecords(client, at(DNS_RECORDS_PREFIX), {
@@ -91,13 +96,6 @@ async function projectOnce(
   });
   return settled.lookAt;
 }
-
-/** Names of all stored and all desired services, including those with unreadable keys. */
-const serviceNames = (stored: readonly EtcdEntry[], services: ServiceRoutes): ReadonlySet<string> =>
-  new Set([
-    ...stored.map(({ key }) => key.slice(SERVICES_PREFIX.length).split('/')[0] ?? ''),
-    ...services.keys(),
-  ]);
 
 /**
  * Writes a service's changes atomically. With hundreds of instances it takes several transactions, and additions precede

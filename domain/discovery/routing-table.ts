@@ -1,4 +1,4 @@
-import { cidrContains, parseAddress, parseCidr } from '../network/cidr.ts';
+import { cidrSize, parseAddress, parseCidr } from '../network/cidr.ts';
 import type { RoutingProjection } from './projection.ts';
 import type { DiscoveryMember, ServiceRoute, ServiceRoutes } from './values.ts';
 
@@ -33,13 +33,14 @@ export interface NextRoutingTable {
  */
 export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
   const { current, services, members, unread, live, silentSince, now } = input;
-  const holders = holdersOf(current, members);
+  const nodeOf = nodeFinder(members);
+  const holders = holdersOf(current, nodeOf);
   const allSilent = holders.size > 0 && [...holders].every((node) => !live.has(node));
   const settled = new Map<string, ServiceRoute>();
   const frozen = new Set<string>();
   const recheckTimes: number[] = [];
   const stays = (address: string): boolean => {
-    const node = nodeOf(address, members);
+    const node = nodeOf(address);
     if (node === undefined) return unread.members.size > 0;
     if (live.has(node)) return false;
     const until = (silentSince.get(node) ?? now) + EXPIRED_NODE_LEASE_GRACE_MS;
@@ -69,18 +70,25 @@ export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
   };
 }
 
-const holdersOf = (
-  current: ServiceRoutes,
-  members: ReadonlyMap<string, DiscoveryMember>,
-): ReadonlySet<string> =>
+type NodeFinder = (address: string) => string | undefined;
+
+const holdersOf = (current: ServiceRoutes, nodeOf: NodeFinder): ReadonlySet<string> =>
   new Set(
     [...current.values()]
       .flatMap(({ hosts }) => Object.values(hosts))
-      .map((address) => nodeOf(address, members))
+      .map(nodeOf)
       .filter((node) => node !== undefined),
   );
 
-const nodeOf = (address: string, members: ReadonlyMap<string, DiscoveryMember>): string | undefined => {
-  const ip = { first: parseAddress(address.split(':')[0] ?? ''), prefix: 32 };
-  return [...members].find(([, { podCidr }]) => cidrContains(parseCidr(podCidr), ip))?.[0];
-};
+/** Returns a function that finds the node whose pod range has an address. It runs for every instance in every round. */
+function nodeFinder(members: ReadonlyMap<string, DiscoveryMember>): NodeFinder {
+  let ranges: readonly { readonly node: string; readonly first: number; readonly end: number }[] | undefined;
+  return (address) => {
+    ranges ??= [...members].map(([node, { podCidr }]) => {
+      const range = parseCidr(podCidr);
+      return { node, first: range.first, end: range.first + cidrSize(range) };
+    });
+    const ip = parseAddress(address.split(':')[0] ?? '');
+    return ranges.find(({ first, end }) => first <= ip && ip < end)?.node;
+  };
+}

@@ -24,6 +24,7 @@ export const GATE_FILES = {
     'test/agents/api-proxy.test.ts': 0.8,
     'test/agents/control-plane.test.ts': 1.4,
     'test/agents/coordination.test.ts': 0.8,
+    'test/agents/discovery-scale.test.ts': 0.5,
     'test/agents/discovery.test.ts': 0.8,
     'test/agents/dns-challenge.test.ts': 0.5,
     'test/agents/https.test.ts': 2.5,
