@@ -21,20 +21,25 @@ const timeoutEnvironment = (home: string) => {
 };
 /** Node flag that shrinks V8's young generation. It saves 50 MB, because module loading creates much garbage. */
 const SMALL_HEAP_FLAG = '--max-semi-space-size=4';
-const workers: SandboxService = {
-  name: 'workers',
+
+/** A process that runs every Temporal worker. Only one process of a sandbox can serve metrics: there is one port. */
+export const temporalWorkerService = (
+  name: string,
+  { metrics }: { readonly metrics: boolean },
+): SandboxService => ({
+  name,
   tools: [],
   launch: ({ home, state }) => ({
     command: process.execPath,
-    args: [SMALL_HEAP_FLAG, WORKERS, '--take-over', '--metrics', state.workerMetrics],
+    args: [SMALL_HEAP_FLAG, WORKERS, '--take-over', ...(metrics ? ['--metrics', state.workerMetrics] : [])],
     env: { ...timeoutEnvironment(home), ZONEWRIGHT_CONTEXT: 'sandbox', ZONEWRIGHT_SANDBOX_HOME: home },
-    listens: [state.workerMetrics],
+    listens: metrics ? [state.workerMetrics] : [],
   }),
   ready: async ({ home }) =>
-    readFileSync(join(logFolder(home), 'workers.log'), 'utf8').includes('worker ready'),
+    readFileSync(join(logFolder(home), `${name}.log`), 'utf8').includes('worker ready'),
   readyTimeoutMs: 240_000,
   outlived: true,
-};
+});
 
 const ZONE_PROXY = modulePath('workers/zone-proxy.ts');
 /** The zone proxy process, which is the only way for sandbox machines to reach Temporal. */
@@ -53,4 +58,6 @@ export const zoneProxyService: SandboxService = {
 };
 
 /** The Temporal worker processes. They start after the environment's bucket, hosted zone and roles exist. */
-export const TEMPORAL_WORKER_PROCESSES: readonly SandboxService[] = existsSync(WORKERS) ? [workers] : [];
+export const TEMPORAL_WORKER_PROCESSES: readonly SandboxService[] = existsSync(WORKERS)
+  ? [temporalWorkerService('workers', { metrics: true })]
+  : [];
