@@ -23,7 +23,6 @@ const DYNAMIC_CONFIG = [
   'frontend.ListWorkersEnabled=true',
   'frontend.WorkerHeartbeatsEnabled=true',
   'history.workflowIdReuseMinimalInterval="0s"',
-  'history.continueAsNewMinInterval="0s"',
 ];
 
 const temporalAddress = ({ temporal }: ZonewrightContext): ListenAddress => ({
