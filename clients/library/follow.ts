@@ -73,9 +73,15 @@ async function watch(
   }
 }
 
+/** Omits the steps if Temporal is unavailable, so that an outage does not hide an outcome that is already known. */
 async function finalState(client: Client, run: OperationRun): Promise<ScreenState> {
-  const { runId } = run.isOpen ? await describeWorkflow(client, run.operation) : run;
-  const progress = await queryFinalProgress(client, run.workflowId, runId);
+  let progress: ScreenState['progress'];
+  try {
+    const { runId } = run.isOpen ? await describeWorkflow(client, run.operation) : run;
+    progress = await queryFinalProgress(client, run.workflowId, runId);
+  } catch (error) {
+    if (!isTemporalUnavailable(error)) throw error;
+  }
   return { progress, explanation: undefined, unpolled: [] };
 }
 
