@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, suite, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { DoctorReport } from '../../clients/doctor/doctor.ts';
 import { sandboxContextFile } from '../../domain/context.ts';
 import { createSandboxEnvironment } from '../../sandbox/environment.ts';

@@ -4,10 +4,12 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import type { Client } from '@temporalio/client';
+import { listOperations, type OperationFilter } from '../../clients/operations/operations.ts';
 import { temporalNamespaceIssues } from '../../clients/setup/temporal.ts';
 import { deleteQueryWorkflow, startQueryWorkflow } from '../../clients/zones/inspect.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { OUTCOMES } from '../../domain/operations/states.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runWithEnv, type InProcessResult } from '../cli/in-process.ts';
 import { skipWithout } from '../optional-tools.ts';
@@ -53,6 +55,8 @@ suite('a Temporal cluster', { timeout: 600_000, skip: await skipWithout(...CLUST
     });
 
   test('is set up through the load balancer, with a client certificate', async (t) => {
+    const [issue] = await temporalNamespaceIssues(client, assert.fail);
+    assert.equal(issue?.path, 'temporal.namespace');
     const { document, stderr } = await runSetup(t, cluster.contextSettings(NAMESPACE));
     assert.ok(document?.format === 'temporal-setup/1', stderr);
     assert.deepEqual(document.addedSearchAttributes, Object.values(SEARCH_ATTRIBUTES));
@@ -68,6 +72,49 @@ suite('a Temporal cluster', { timeout: 600_000, skip: await skipWithout(...CLUST
     await countIs("WorkflowType = 'Unserved'", 1);
     await deleteQueryWorkflow(client, workflowId);
     await countIs(hidden, 0);
+  });
+
+  test('lists operations by every filter, with more requests at once than the default limit of 10 a second', async () => {
+    const actor = "CORP\\o'brien";
+    await client.workflow.start('NodeJoin', {
+      workflowId: 'join',
+      taskQueue: 'none',
+      searchAttributes: { [SEARCH_ATTRIBUTES.actor]: [actor], [SEARCH_ATTRIBUTES.state]: ['waiting'] },
+    });
+    await countIs("WorkflowType = 'NodeJoin'", 1);
+    const now = new Date();
+    const matching = [
+      {},
+      { actor },
+      { type: 'NodeJoin' },
+      { state: 'waiting' },
+      { since: now, until: now },
+    ] as const;
+    const others = [{ zone: 'zone01' }, { actor: 'CORP\\ada' }, ...OUTCOMES.map((outcome) => ({ outcome }))];
+    const assertLists = async (filter: Partial<OperationFilter>, ids: string[]): Promise<void> => {
+      const found = await listOperations(client, { ...filter, limit: 10 });
+      assert.deepEqual(
+        found.map(({ id }) => id),
+        ids,
+        JSON.stringify(filter),
+      );
+    };
+    await Promise.all(
+      [1, 2, 3].flatMap(() => [
+        ...matching.map((filter) => assertLists(filter, ['join'])),
+        ...others.map((filter) => assertLists(filter, [])),
+      ]),
+    );
+  });
+
+  test('starts a scheduled workflow', async () => {
+    const schedule = await client.schedule.create({
+      scheduleId: 'hourly',
+      spec: { intervals: [{ every: '1 hour' }] },
+      action: { type: 'startWorkflow', workflowType: 'Scheduled', taskQueue: 'none' },
+    });
+    await schedule.trigger();
+    await countIs("WorkflowType = 'Scheduled'", 1);
   });
 
   test('keeps its workflows when a node is killed and PostgreSQL restarts', async () => {
