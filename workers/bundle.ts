@@ -60,6 +60,7 @@ async function build(interceptors: readonly string[]): Promise<string> {
       TRACING,
       ...interceptors.map(modulePath),
     ],
+    preloadModules: [modulePath('workflows/runtime/shared-modules.ts')],
     failureConverterPath: modulePath('workflows/runtime/failure-converter.ts'),
     webpackConfigHook: withPortableModuleNames,
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },

@@ -37,6 +37,7 @@ import {
   workflowBundleVersion,
 } from './version.ts';
 import { workflowWorkerActivities } from './workflow-activities.ts';
+import { MAX_CACHED_WORKFLOWS } from './workflow-cache.ts';
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
@@ -137,6 +138,7 @@ async function optionsOf(
   if (host === 'workflows') {
     const workerDeploymentOptions = pinnedDeploymentOptions(workflowBundleVersion(bundle));
     return {
+      maxCachedWorkflows: MAX_CACHED_WORKFLOWS,
       ...options,
       workflowBundle: bundle,
       workerDeploymentOptions,

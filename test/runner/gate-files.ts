@@ -50,6 +50,8 @@ export const GATE_FILES = {
     'test/cli/zone-show.test.ts': 0.8,
     'test/payloads/encryption.test.ts': 2,
     'test/decisions/bounded.test.ts': 0.8,
+    'test/replay/heap.test.ts': 0.3,
+    'test/workflows/long-lock-queue.test.ts': 0.3,
     'test/decisions/encrypt-secrets.test.ts': 0.5,
     'test/decisions/node-replace.test.ts': 0.8,
     'test/decisions/promote-zone.test.ts': 0.8,
