@@ -19,6 +19,7 @@ import {
   type OperationLiveness,
 } from '../../domain/lock/leases.ts';
 import type { ReconcileLockInput, ReconcileLockResult } from '../../domain/lock/messages.ts';
+import { requestsToCheck } from '../../domain/lock/waiting-list.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord, writeLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -45,9 +46,22 @@ export const lockManagerMutations = (
 ) => {
   const signalOf = () => Context.current().cancellationSignal;
   const staleCheck = staleOperationDetector({ s3 }, temporal, bucket);
-  const currentLiveness = async (holders: readonly LockHolder[], requesters: readonly LockRequest[] = []) => {
-    const lives = await getOperationLiveness(temporal, [...holders, ...requesters]);
-    return staleCheck.withEnded(lives, { holders, closingMs: quietMs }, signalOf());
+  /** The liveness of the lock holders, and of the requesters that can affect who gets the lock. */
+  const currentLiveness = async (
+    holding: LockState,
+    requests: readonly LockRequest[] = [],
+    ending: readonly string[] = [],
+  ): Promise<LockObservations['lives']> => {
+    const { holders } = holding;
+    const lives = new Map<string, OperationLiveness>();
+    let batch: LockHolder[] = [...holders, ...requestsToCheck(holding, requests, ending, lives)];
+    while (batch.length > 0) {
+      const reported = await getOperationLiveness(temporal, batch);
+      const found = await staleCheck.withEnded(reported, { holders, closingMs: quietMs }, signalOf());
+      for (const [operation, life] of found) lives.set(operation, life);
+      batch = requestsToCheck(holding, requests, ending, lives);
+    }
+    return lives;
   };
   return {
     /**
@@ -73,7 +87,7 @@ export const lockManagerMutations = (
           );
           if (isForeign(holding, namespace) && !present.some(isAdoptZoneRequest))
             return managedElsewhere(holding, requests);
-          const found = await currentLiveness(holders, present);
+          const found = await currentLiveness(holding, present, ending);
           awaitEnd(ending, found);
           const over = isLockHeld(holding) ? holders.filter(isServiceLockRevoked) : holders;
           const lives =
@@ -81,7 +95,11 @@ export const lockManagerMutations = (
               ? found
               : await markOperationsLostIfWorkAbandoned(temporal, over, found, quietMs);
           const updated = nextLockState(holding, present, { lives, quiet, at: new Date().toISOString() });
-          if (updated === holding) return settledOf(holding, requests, lives, quietMs);
+          if (updated === holding) {
+            const unchecked = present.filter(({ operation }) => !lives.has(operation));
+            const decided = requests.filter((request) => !unchecked.includes(request));
+            return settledOf(holding, decided, lives, quietMs);
+          }
           const { namespace: _, ...withoutNamespace } = updated;
           const kept = { ...updated, namespace: temporalNamespaceOwningZone(holding, updated, namespace) };
           const written = last && !isLockHeld(updated) ? withoutNamespace : kept;
@@ -95,7 +113,7 @@ export const lockManagerMutations = (
       const { holding } = await readLockRecord(s3, bucket, zone, signalOf());
       const open = { ...holding, holders: holding.holders.filter((one) => !isServiceLockRevoked(one)) };
       const isOurs = !isForeign(holding, await getNamespaceId(temporal));
-      const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, OperationLiveness>();
+      const lives = isOurs ? await currentLiveness(holding) : new Map<string, OperationLiveness>();
       const hasChanged =
         isOurs && open.holders.length > 0 && nextLockState(open, [], { lives, at: '' }) !== open;
       if (!isLockHeld(holding) || hasChanged) return;

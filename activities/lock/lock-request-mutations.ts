@@ -9,6 +9,7 @@ import {
   type LockReleaseRequest,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
+import { queueCheckSlowdown } from '../../domain/lock/waiting-list.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
@@ -16,7 +17,7 @@ import { asActivity } from '../runtime/failures.ts';
 import { sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
 
-/** How often a queued operation rechecks its lock request, in poll intervals: 20 s by default, then backing off. */
+/** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */
 const QUEUE_CHECK_POLLS = 10;
 
 /** Activities that an operation uses to talk to its zone's lock manager. */
@@ -32,7 +33,8 @@ export const lockRequestMutations = (
       Context.current().info.attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
     if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
     else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
-    throw new NotYet(`waiting for the lock on zone "${request.zone}"`, QUEUE_CHECK_POLLS * pollMs);
+    const delayMs = Math.round(QUEUE_CHECK_POLLS * pollMs * queueCheckSlowdown(requestStatus?.position ?? 0));
+    throw new NotYet(`waiting for the lock on zone "${request.zone}"`, delayMs);
   }),
 
   /** Tells the lock manager that the operation is about to end and no longer needs its lease. */
@@ -77,8 +79,9 @@ async function signalLockManager(
 /** Queries the lock manager for the request's status. Returns `undefined` if no lock manager is running. */
 async function queryRequestStatus(
   temporal: Client,
-  { zone, operation }: LockRequest,
+  request: LockRequest,
 ): Promise<QueuePosition | undefined> {
+  const { zone, operation } = request;
   const handle = temporal.workflow.getHandle(lockManagerWorkflowId(zone));
   try {
     // Check the status first, because a terminated workflow still answers queries.
@@ -90,7 +93,11 @@ async function queryRequestStatus(
       (await terminateIfFromFirstRelease(temporal.workflow.getHandle(lockManagerWorkflowId(zone), runId)))
     )
       return undefined;
-    return await handle.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, operation);
+    return await handle.query<QueuePosition, [string, LockRequest]>(
+      LOCK_MANAGER_MESSAGES.standing,
+      operation,
+      request,
+    );
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;

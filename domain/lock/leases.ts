@@ -121,7 +121,7 @@ export function nextLockState(
 ): LockState {
   const { lives, quiet, at } = findings;
   const isRunning = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
-  const queued = sortLockRequestsByArrival(requests).filter(isRunning);
+  const queued = requests.toSorted(compareByArrival).filter(isRunning);
   const number = holding.number + 1;
   if (isLockHeld(holding)) {
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
@@ -195,8 +195,8 @@ export const holdsLock = (holding: LockState, { operation }: Pick<LockHolder, 'o
   isLockHeld(holding) &&
   holding.holders.some((holder) => holder.operation === operation && holder.over === undefined);
 
-export const sortLockRequestsByArrival = (requests: readonly LockRequest[]): LockRequest[] =>
-  requests.toSorted((a, b) => a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation));
+export const compareByArrival = (a: LockRequest, b: LockRequest): number =>
+  a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation);
 
 /** Builds the fencing token of the current lease. Pass the holder's service lock, or omit it for a whole-zone lock. */
 export const fencingTokenOf = ({ zone, epoch, number, operation }: LockState, turn?: ServiceLock): Fence => ({

@@ -34,6 +34,8 @@ export interface LeaseOwner {
 export interface LockBlocker extends LeaseOwner {
   /** The number of earlier requests in the queue. */
   readonly ahead: number;
+  /** True if the request is beyond the lock manager's limit, so that `ahead` is only a lower bound. */
+  readonly atLeast?: boolean;
 }
 
 /** The lock manager's reply to a lock request. */
@@ -44,7 +46,10 @@ export type LockReply =
 
 /** The result of the `standing` query: an operation's position in the queue. */
 export interface QueuePosition {
+  /** False if the operation must send its request again. */
   readonly inLine: boolean;
+  /** The number of earlier requests that the lock manager holds, whether or not they conflict with this one. */
+  readonly position?: number;
   /** The lock holder that the operation waits for. Absent if it is not queued, or its request is not processed yet. */
   readonly by?: LockBlocker;
 }

@@ -163,7 +163,8 @@ suite('histories and payloads stay small in a large zone', () => {
     const signals = runs.map((run) =>
       eventsOf(run, 'signalExternalWorkflowExecutionInitiatedEventAttributes'),
     );
-    assert.ok(signals.pop() === 300 && signals.every((count) => count <= 1), signals.join());
+    const total = signals.reduce((sum, count) => sum + count);
+    assert.ok(total >= 300 && total <= 300 + runs.length, signals.join());
     const { by } = await keeper.query<QueuePosition, [string]>('standing', 'join-299.01234567');
     assert.equal(by?.ahead, 299);
   });

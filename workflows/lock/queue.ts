@@ -1,10 +1,9 @@
 /** The lock manager's queue of operations that wait for a zone's lock, and the signals that answer them. */
-import { getExternalWorkflowHandle, log, TemporalFailure } from '@temporalio/workflow';
+import { getExternalWorkflowHandle, log, patched, TemporalFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { chunksOf } from '../../domain/pagination.ts';
-import { isAdoptZoneRequest } from '../../domain/lock/epoch.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { sortLockRequestsByArrival, lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
+import { lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
 import type {
   LockReply,
   LockBlocker,
@@ -13,36 +12,53 @@ import type {
   QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { scopesConflict } from '../../domain/lock/scope.ts';
+import {
+  ConflictCounter,
+  FRONT_LENGTH,
+  MAX_QUEUE_LENGTH,
+  WaitingList,
+} from '../../domain/lock/waiting-list.ts';
 import { lockReplySignal } from '../runtime/messages.ts';
 
-/** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
-const MAX_REQUESTS = 50;
+/** Patch id. Older runs hold every request, and start a `keeper.settle` for each new one however far back it is. */
+const BOUNDED_QUEUE = 'bounded-lock-queue';
+
+const carriedRequestSchema = lockRequestSchema.extend({
+  /** True if the operation has not yet been told that it is queued. */
+  unanswered: z.boolean().optional(),
+});
+export type CarriedRequest = z.output<typeof carriedRequestSchema>;
 
 /** The lock queue as passed to the lock manager's next run, split into batches that each fit in a Temporal payload. */
-export const lockQueueSchema = z.array(z.array(lockRequestSchema));
+export const lockQueueSchema = z.array(z.array(carriedRequestSchema));
 
 /** Operations waiting for the lock, in order of arrival. */
 export class LockQueue {
-  readonly #requests: Map<string, LockRequest>;
+  readonly #list = new WaitingList();
   readonly #notifier: Notifier;
   readonly #hasRoom: () => void;
+  /** The latest decision on the lock. */
+  #settled: ReconcileLockResult | undefined;
 
   /**
-   * @param requests requests inherited from the previous run, whose operations already know that they are queued
+   * @param carried requests inherited from the previous run
    * @param hasRoom called when a request leaves a queue that is too long to be considered all at once
    */
-  constructor(requests: readonly LockRequest[], hasRoom: () => void) {
-    this.#requests = new Map(requests.map((request) => [request.operation, request]));
-    this.#notifier = new Notifier(this.#requests.keys());
+  constructor(carried: readonly CarriedRequest[], hasRoom: () => void) {
+    for (const { unanswered: _, ...request } of carried) this.#list.add(request);
+    this.#notifier = new Notifier(carried.filter((one) => !one.unanswered).map((one) => one.operation));
     this.#hasRoom = hasRoom;
   }
 
-  get batches(): LockRequest[][] {
-    return chunksOf(this.requests, MAX_REQUESTS);
+  get batches(): CarriedRequest[][] {
+    const carried = this.requests.map((request) =>
+      this.#notifier.hasNotified(request.operation) ? request : { ...request, unanswered: true },
+    );
+    return chunksOf(carried, FRONT_LENGTH);
   }
 
-  get requests(): LockRequest[] {
-    return sortLockRequestsByArrival([...this.#requests.values()]);
+  get requests(): readonly LockRequest[] {
+    return this.#list.requests;
   }
 
   /** True while the reply to a lock request is being signalled to an operation. */
@@ -50,57 +66,115 @@ export class LockQueue {
     return this.#notifier.busy;
   }
 
-  join(request: LockRequest): void {
-    this.#requests.set(request.operation, request);
-  }
-
-  leave(operations: readonly string[]): void {
-    for (const operation of operations) this.#requests.delete(operation);
-  }
-
-  standing(operation: string): QueuePosition {
-    return this.#notifier.standing(operation, this.#requests.has(operation));
-  }
-
   /**
-   * Returns the lock requests to decide on next. Requests of child operations go first, because the current lock holder
-   * is waiting for them. Requests to adopt a zone also go first.
+   * Adds a request. One that joins behind the front cannot change who gets the lock, so it is answered from the latest
+   * decision.
+   *
+   * @param canSignal false while the lock manager waits for its signals to be delivered, in order to continue as new
+   * @returns true if the request has been answered
    */
+  join(request: LockRequest, canSignal: boolean): boolean {
+    this.#list.add(request);
+    if (!this.#isLong()) return false;
+    const isBehind = canSignal && this.#list.isBehind(FRONT_LENGTH, request);
+    const by = isBehind ? this.#blockerOf(request) : undefined;
+    if (by !== undefined) this.#answerBlocked(request, by, by.ahead > 0);
+    for (const { operation } of this.#list.overflow()) this.#remove(operation);
+    return by !== undefined;
+  }
+
+  /** Removes an operation that is ending. In a short queue, the next `keeper.settle` finds that it is gone. */
+  withdraw(operation: string): void {
+    if (this.#list.get(operation) !== undefined && this.#isLong()) this.#remove(operation);
+  }
+
+  /** @param unlisted the operation's request, to tell whether there is room for it if the queue does not hold it */
+  standing(operation: string, unlisted?: LockRequest): QueuePosition {
+    // A request that cannot wait is never in line outside the queue. It is sent again, and then refused.
+    const overflows = unlisted?.wait === true && this.#list.isBehind(MAX_QUEUE_LENGTH, unlisted);
+    const request = this.#list.get(operation) ?? (overflows ? unlisted : undefined);
+    if (request === undefined) return { inLine: false };
+    const isKnown = overflows || this.#notifier.hasNotified(operation);
+    const by = isKnown ? this.#blockerOf(request) : undefined;
+    return { inLine: true, position: this.#list.positionOf(request), ...(by ? { by } : {}) };
+  }
+
+  /** Returns the lock requests to decide on next. */
   front(): LockRequest[] {
-    const rank = (request: LockRequest) =>
-      request.under === undefined && !isAdoptZoneRequest(request) ? 1 : 0;
-    return this.requests.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_REQUESTS);
+    return this.#list.front();
   }
 
   /** Signals the lock decision to each waiting operation. A request stays queued until its grant or refusal is sent. */
-  answer(
-    { requests }: ReconcileLockInput,
-    { fence, heldBy, turns = [], admitted }: ReconcileLockResult,
-  ): void {
-    const notified = (operation: string) => () => {
-      this.#requests.delete(operation);
-      if (this.#requests.size >= MAX_REQUESTS) this.#hasRoom();
-    };
-    const waiting: LockRequest[] = [];
+  answer({ requests }: ReconcileLockInput, settled: ReconcileLockResult): void {
+    const { fence, turns = [], admitted, gone } = settled;
+    this.#settled = settled;
+    if (gone.length > 0 && this.#isLong()) this.#hasRoom();
+    for (const operation of gone) {
+      this.#list.remove(operation);
+      // Older runs did not tell an operation twice that it is queued, even if its request was dropped in between.
+      if (this.#isLong()) this.#notifier.forget(operation);
+    }
+    const waiting = new ConflictCounter();
     for (const request of this.requests) {
-      const { operation, wait } = request;
-      const turn = turns.find((one) => one.operation === operation)?.turn;
-      if (admitted.includes(operation))
-        this.#notifier.grant(request, turn ? { ...fence, turn } : fence, notified(operation));
-      else if (heldBy !== undefined) {
-        const {
-          workflowId,
-          type,
-          since = heldBy.since,
-        } = turns.find((one) => scopesConflict(one, request)) ?? heldBy;
-        const ahead = waiting.filter((one) => scopesConflict(one, request)).length;
-        const by = { workflowId, type, since, ahead };
-        waiting.push(request);
-        if (wait) this.#notifier.inLine(request, by);
-        else if (requests.includes(request)) this.#notifier.refuse(request, by, notified(operation));
+      if (admitted.includes(request.operation)) {
+        const turn = turns.find((one) => one.operation === request.operation)?.turn;
+        this.#notifier.grant(request, turn ? { ...fence, turn } : fence, () => this.#onAnswered(request));
+        continue;
       }
+      const by = blockerOf(request, settled, waiting.count(request));
+      if (by === undefined) continue;
+      waiting.add(request);
+      const canRefuse =
+        !request.wait && (requests.includes(request) || (by.ahead >= FRONT_LENGTH && this.#isLong()));
+      this.#answerBlocked(request, by, canRefuse);
     }
   }
+
+  /** True if the queue is longer than its front. A short queue behaves the same with and without the patch. */
+  #isLong(): boolean {
+    return this.requests.length > FRONT_LENGTH && patched(BOUNDED_QUEUE);
+  }
+
+  /** What a request waits for, according to the latest decision. Undefined if that left the zone unlocked. */
+  #blockerOf(request: LockRequest): LockBlocker | undefined {
+    const settled = this.#settled;
+    if (settled === undefined || settled.admitted.includes(request.operation)) return undefined;
+    const earlier = this.requests.slice(0, this.#list.positionOf(request));
+    const ahead = earlier.filter(
+      (one) => scopesConflict(one, request) && !settled.admitted.includes(one.operation),
+    );
+    const by = blockerOf(request, settled, ahead.length);
+    return by && earlier.length >= MAX_QUEUE_LENGTH ? { ...by, atLeast: true } : by;
+  }
+
+  #answerBlocked(request: LockRequest, by: LockBlocker, canRefuse: boolean): void {
+    if (request.wait) this.#notifier.inLine(request, by);
+    else if (canRefuse) this.#notifier.refuse(request, by, () => this.#onAnswered(request));
+  }
+
+  #onAnswered({ operation }: LockRequest): void {
+    this.#remove(operation);
+    if (this.requests.length >= FRONT_LENGTH) this.#hasRoom();
+  }
+
+  #remove(operation: string): void {
+    this.#list.remove(operation);
+    this.#notifier.forget(operation);
+  }
+}
+
+function blockerOf(
+  request: LockRequest,
+  { heldBy, turns = [] }: ReconcileLockResult,
+  ahead: number,
+): LockBlocker | undefined {
+  if (heldBy === undefined) return undefined;
+  const {
+    workflowId,
+    type,
+    since = heldBy.since,
+  } = turns.find((one) => scopesConflict(one, request)) ?? heldBy;
+  return { workflowId, type, since, ahead };
 }
 
 type OnSent = () => void;
@@ -122,9 +196,13 @@ class Notifier {
     return this.#sending.size > 0;
   }
 
-  standing(operation: string, inLine: boolean): QueuePosition {
-    const by = this.#blockedBy.get(operation);
-    return { inLine, ...(inLine && by ? { by } : {}) };
+  hasNotified(operation: string): boolean {
+    return this.#notified.has(operation);
+  }
+
+  forget(operation: string): void {
+    this.#blockedBy.delete(operation);
+    this.#notified.delete(operation);
   }
 
   grant(request: LockRequest, fence: Fence, notified: OnSent): void {
@@ -162,10 +240,7 @@ class Notifier {
       })
       .finally(() => {
         this.#sending.delete(key);
-        if (notified === undefined) return;
-        this.#blockedBy.delete(operation);
-        this.#notified.delete(operation);
-        notified();
+        notified?.();
       });
   }
 }

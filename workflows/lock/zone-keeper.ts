@@ -5,13 +5,14 @@
  * 2. Decide who holds the lock, with one conditional write to the zone store (`keeper.settle`).
  * 3. Signal each requester that it is granted, refused or queued, and start over.
  *
- * The lock lives in the zone store, so no decision depends on this workflow's state. The workflow holds only the queue,
- * and queued operations check periodically that they are still in it. There is nothing to undo.
+ * The lock lives in the zone store, so no decision depends on this workflow's state. The workflow holds only the first
+ * 500 requests of the queue, and queued operations check periodically that they are still in it. There is nothing to undo.
  */
 import {
   condition,
   continueAsNew,
   log,
+  patched,
   setCurrentDetails,
   setHandler,
   setWorkflowOptions,
@@ -27,6 +28,7 @@ import {
   type ReconcileLockInput,
   type ReconcileLockResult,
 } from '../../domain/lock/messages.ts';
+import { MAX_QUEUE_LENGTH } from '../../domain/lock/waiting-list.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -34,7 +36,7 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '../runtime/messages.ts';
 import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
-import { LockQueue, lockQueueSchema } from './queue.ts';
+import { LockQueue, lockQueueSchema, type CarriedRequest } from './queue.ts';
 import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 
 const keeperInput = z.object({
@@ -50,6 +52,10 @@ type KeeperInput = z.output<typeof keeperInput>;
 /** Retry delay when the zone store cannot be read or written. No operation is admitted meanwhile. */
 const RETRY_MS = 15_000;
 const MONTH_MS = 30 * 24 * 3_600_000;
+/** The number of queued operations that Current Details lists. */
+const MAX_LISTED = 20;
+/** Patch id. Older runs continue as new only at a moment when no signal is being sent, which a burst of requests delays. */
+const FINISH_SIGNALS = 'finish-lock-signals';
 
 export const zoneKeeper = async (raw: unknown, ...queue: unknown[]): Promise<void> =>
   new LockManager(keeperInput.parse(raw), lockQueueSchema.parse(queue).flat()).run();
@@ -71,26 +77,34 @@ class LockManager {
   /** The wait for a former lock holder's in-flight requests, if any: when it lost the lock, and when the wait ends. */
   #quietPeriod: { readonly since: string; readonly untilMs: number } | undefined;
 
-  constructor(input: KeeperInput, queue: readonly LockRequest[]) {
+  constructor(input: KeeperInput, queue: readonly CarriedRequest[]) {
     this.#input = input;
     this.#queue = new LockQueue(queue, () => (this.#due = true));
     this.#ending = new Set(input.ending);
     this.#last = input.last;
     setHandler(lockRequestSignal, (request) => this.#ask(request));
     setHandler(lockReleaseSignal, (release) => this.#release(release));
-    setHandler(lockQueuePositionQuery, (operation) => this.#queue.standing(operation));
+    setHandler(lockQueuePositionQuery, (operation, request) =>
+      this.#queue.standing(operation, lockRequestSchema.safeParse(request).data),
+    );
   }
 
   async run(): Promise<void> {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [this.#input.zone] });
     for (;;) {
       await this.#wake();
+      if (this.#shouldContinueAsNew && this.#queue.isSignalling && patched(FINISH_SIGNALS))
+        await condition(() => !this.#queue.isSignalling);
       if (this.#canContinueAsNew && isHistoryLong(this.#input.maxEvents))
         await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.batches);
       if (!this.#due) return;
       await this.#settle();
-      setCurrentDetails(detailsOf(this.#settled, this.#queue.requests, this.#error));
+      this.#showDetails();
     }
+  }
+
+  #showDetails(): void {
+    setCurrentDetails(detailsOf(this.#settled, this.#queue.requests, this.#error));
   }
 
   /** Waits until the lock must be re-evaluated, or until the workflow should continue as new or end. */
@@ -107,6 +121,10 @@ class LockManager {
     return !this.#queue.isSignalling && this.#quietPeriod === undefined;
   }
 
+  get #shouldContinueAsNew(): boolean {
+    return this.#quietPeriod === undefined && isHistoryLong(this.#input.maxEvents);
+  }
+
   /** True once the zone is destroyed and no operation holds or wants its lock. */
   get #isOver(): boolean {
     return this.#last && this.#settled?.heldBy === undefined && this.#queue.requests.length === 0;
@@ -115,15 +133,17 @@ class LockManager {
   #ask(request: LockRequest): void {
     if (!lockRequestSchema.safeParse(request).success)
       return log.warn('Ignored an invalid lock request', { request });
-    this.#queue.join(request);
     this.#last = false;
-    this.#due = true;
+    const isAnswered = this.#queue.join(request, !this.#shouldContinueAsNew);
+    if (isAnswered) this.#showDetails();
+    else this.#due = true;
   }
 
   #release(release: LockReleaseRequest): void {
     if (!lockReleaseSchema.safeParse(release).success)
       return log.warn('Ignored an invalid lock release', { release });
     this.#ending.add(release.operation);
+    this.#queue.withdraw(release.operation);
     this.#last = release.last;
     this.#due = true;
   }
@@ -142,7 +162,7 @@ class LockManager {
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
       this.#error = reasonOf(error);
-      setCurrentDetails(detailsOf(this.#settled, this.#queue.requests, this.#error));
+      this.#showDetails();
       await sleep(RETRY_MS, { summary: 'retry delay: cannot assign the lock' });
       this.#due = true;
     }
@@ -160,11 +180,10 @@ class LockManager {
   }
 
   #applySettled(settle: ReconcileLockInput, settled: ReconcileLockResult): void {
-    const { heldBy, gone, quietMs } = settled;
+    const { heldBy, quietMs } = settled;
     const over = quietMs === undefined ? settled.over : heldBy && { since: heldBy.since, quietMs };
     this.#settled = settled;
     for (const operation of settle.ending) this.#ending.delete(operation);
-    this.#queue.leave(gone);
     if (over === undefined) this.#quietPeriod = undefined;
     else if (this.#quietPeriod?.since !== over.since)
       this.#quietPeriod = { since: over.since, untilMs: Date.now() + over.quietMs };
@@ -205,13 +224,15 @@ function detailsOf(
   queue: readonly LockRequest[],
   error: string,
 ): string {
-  const queued = queue.map(
-    ({ workflowId, askedAt }) => `- queued: ${escapeMarkdown(workflowId)} since ${askedAt}`,
-  );
+  const queued = queue
+    .slice(0, MAX_LISTED)
+    .map(({ workflowId, askedAt }) => `- queued: ${escapeMarkdown(workflowId)} since ${askedAt}`);
+  const more = `${queue.length >= MAX_QUEUE_LENGTH ? 'at least ' : ''}${queue.length - MAX_LISTED} more`;
   return [
     ...(error === '' ? [] : [`**cannot grant the lock**: ${escapeMarkdown(error)}`]),
     holderText(settled),
     ...queued,
+    ...(queue.length > MAX_LISTED ? [`- queued: ${more}`] : []),
   ].join('\n\n');
 }
 

@@ -124,8 +124,8 @@ function fenceIn(end: FinalAnswer, zone: string) {
 }
 
 /** Describes what a queued operation is waiting for. It omits the time, because the status shows when a wait began. */
-const heldBy = (zone: string, { workflowId, ahead }: LockBlocker): string =>
-  `${zone}: held by ${workflowId}${ahead > 0 ? `, ${ahead} ahead in the queue` : ''}`;
+const heldBy = (zone: string, { workflowId, ahead, atLeast }: LockBlocker): string =>
+  `${zone}: held by ${workflowId}${ahead > 0 ? `, ${atLeast ? 'at least ' : ''}${ahead} ahead in the queue` : ''}`;
 
 /** The lock request, or `undefined` if the operation needs no lock. */
 function requestOf(operation: Operation): LockRequest | undefined {

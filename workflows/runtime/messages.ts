@@ -21,5 +21,7 @@ export const controlSignals = CONTROL_NAMES.map((name) => defineSignal<[unknown]
 /** Messages between a zone's lock manager and the operations on that zone. */
 export const lockRequestSignal = defineSignal<[LockRequest]>(LOCK_MANAGER_MESSAGES.ask);
 export const lockReleaseSignal = defineSignal<[LockReleaseRequest]>(LOCK_MANAGER_MESSAGES.release);
-export const lockQueuePositionQuery = defineQuery<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing);
+export const lockQueuePositionQuery = defineQuery<QueuePosition, [operation: string, request?: LockRequest]>(
+  LOCK_MANAGER_MESSAGES.standing,
+);
 export const lockReplySignal = defineSignal<[LockReply | undefined]>(LOCK_MANAGER_MESSAGES.answer);

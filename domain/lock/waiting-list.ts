@@ -1,0 +1,140 @@
+/** The lock requests that a lock manager holds, in order of arrival. Their number is limited, and so is all work on them. */
+import { isAdoptZoneRequest } from './epoch.ts';
+import {
+  compareByArrival,
+  holdsLock,
+  type LockRequest,
+  type LockState,
+  type OperationLiveness,
+} from './leases.ts';
+import type { LockScope } from './scope.ts';
+
+/** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
+export const FRONT_LENGTH = 50;
+
+/**
+ * The lock manager holds only this many of the earliest requests. Each later one stays with its operation, whose
+ * `keeper.ask` activity sends it again, with its original time of arrival, once there is room.
+ */
+export const MAX_QUEUE_LENGTH = 500;
+
+/** A child operation goes first, because the lock holder is waiting for it. So does a request to adopt the zone. */
+export const skipsQueue = (request: LockRequest): boolean =>
+  request.under !== undefined || isAdoptZoneRequest(request);
+
+export class WaitingList {
+  readonly #sorted: LockRequest[] = [];
+  readonly #byOperation = new Map<string, LockRequest>();
+
+  get requests(): readonly LockRequest[] {
+    return this.#sorted;
+  }
+
+  get(operation: string): LockRequest | undefined {
+    return this.#byOperation.get(operation);
+  }
+
+  /** Adds a request, or replaces the operation's earlier one. */
+  add(request: LockRequest): void {
+    this.remove(request.operation);
+    this.#sorted.splice(this.positionOf(request), 0, request);
+    this.#byOperation.set(request.operation, request);
+  }
+
+  remove(operation: string): void {
+    const request = this.#byOperation.get(operation);
+    if (request === undefined) return;
+    this.#sorted.splice(this.positionOf(request), 1);
+    this.#byOperation.delete(operation);
+  }
+
+  /** The number of listed requests that arrived before this one, which need not be listed itself. */
+  positionOf(request: LockRequest): number {
+    let [low, high] = [0, this.#sorted.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (compareByArrival(this.#sorted[middle] as LockRequest, request) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The requests to decide on next. */
+  front(): LockRequest[] {
+    const others = this.#sorted.filter((request) => !skipsQueue(request));
+    return [...this.#sorted.filter(skipsQueue), ...others].slice(0, FRONT_LENGTH);
+  }
+
+  /** True if at least `count` listed requests will be considered before this one. */
+  isBehind(count: number, request: LockRequest): boolean {
+    return !skipsQueue(request) && this.positionOf(request) >= count;
+  }
+
+  /** The requests for which the lock manager has no room. */
+  overflow(): LockRequest[] {
+    return this.#sorted.slice(MAX_QUEUE_LENGTH).filter((request) => !skipsQueue(request));
+  }
+}
+
+/** The number of queued operations whose liveness is checked together. */
+const LIVENESS_BATCH = 3;
+
+/**
+ * Returns the requests whose operations must be checked next before the lock is decided, or none if enough is known. A
+ * running operation that waits for the whole zone blocks all later requests, so those need no check yet.
+ *
+ * @param ending operations that have said that they are about to close
+ * @param lives the results of the checks so far
+ */
+export function requestsToCheck(
+  holding: LockState,
+  requests: readonly LockRequest[],
+  ending: readonly string[],
+  lives: ReadonlyMap<string, OperationLiveness>,
+): LockRequest[] {
+  const isUnchecked = ({ operation }: LockRequest) => !lives.has(operation);
+  const isUrgent = (request: LockRequest) =>
+    skipsQueue(request) || holdsLock(holding, request) || ending.includes(request.operation);
+  const queued = requests.filter((request) => !isUrgent(request)).toSorted(compareByArrival);
+  const isBlocked = queued.some(
+    (one) => one.services === undefined && lives.get(one.operation) === 'at work',
+  );
+  const unchecked = isBlocked ? [] : queued.filter(isUnchecked);
+  const firstWholeZone = unchecked.findIndex(({ services }) => services === undefined);
+  const next = firstWholeZone < 0 ? unchecked : unchecked.slice(0, firstWholeZone + LIVENESS_BATCH);
+  return [...requests.filter(isUrgent).filter(isUnchecked), ...next];
+}
+
+/** Counts the scopes added so far that conflict with a given one, without comparing it with each of them. */
+export class ConflictCounter {
+  #all = 0;
+  #wholeZone = 0;
+  readonly #byService = new Map<string, LockScope[]>();
+
+  add(scope: LockScope): void {
+    this.#all++;
+    if (scope.services === undefined) this.#wholeZone++;
+    for (const service of new Set(scope.services)) {
+      const others = this.#byService.get(service);
+      if (others) others.push(scope);
+      else this.#byService.set(service, [scope]);
+    }
+  }
+
+  count({ services }: LockScope): number {
+    if (services === undefined) return this.#all;
+    const lists = services.map((service) => this.#byService.get(service) ?? []);
+    return this.#wholeZone + (lists.length === 1 ? (lists[0]?.length ?? 0) : new Set(lists.flat()).size);
+  }
+}
+
+/** Requests up to this position are checked at the base interval. */
+const CHECKED_OFTEN = 5;
+const MAX_CHECK_SLOWDOWN = 30;
+
+/**
+ * How much less often than the first in the queue an operation checks that the lock manager still has its request. The
+ * factor grows with the square of the position, up to a limit.
+ */
+export const queueCheckSlowdown = (position: number): number =>
+  Math.min(MAX_CHECK_SLOWDOWN, Math.max(1, (position / CHECKED_OFTEN) ** 2));
