@@ -9,7 +9,7 @@ import {
   type LockReleaseRequest,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
-import { queueCheckSlowdown } from '../../domain/lock/waiting-list.ts';
+import { FRONT_LENGTH, queueCheckSlowdown } from '../../domain/lock/waiting-list.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
@@ -29,10 +29,11 @@ export const lockRequestMutations = (
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
   'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {
     await rejectStaleOperation({ s3 }, temporal, bucket, request);
-    const requestStatus =
-      Context.current().info.attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
-    if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
-    else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
+    const { attempt } = Context.current().info;
+    const requestStatus = attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
+    if (requestStatus?.inLine === true) {
+      if (!wasJustTold(requestStatus, attempt)) await notifyHolderChange(temporal, request, requestStatus);
+    } else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
     const delayMs = Math.round(QUEUE_CHECK_POLLS * pollMs * queueCheckSlowdown(requestStatus?.position ?? 0));
     throw new NotYet(`waiting for the lock on zone "${request.zone}"`, delayMs);
   }),
@@ -116,6 +117,13 @@ async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise
   if (isOld) await lockManager.terminate('started by zonewright 0.1.0; replaced by a new lock manager');
   return isOld === true;
 }
+
+/**
+ * True at the first check of a request far back in the queue. The lock manager has just answered it, and another signal
+ * would make a worker replay an operation that has left its cache. A request beyond the limit may have had no answer.
+ */
+const wasJustTold = ({ position = 0, by }: QueuePosition, attempt: number): boolean =>
+  attempt === 2 && position >= FRONT_LENGTH && by?.atLeast !== true;
 
 /** Tells a queued operation about a new lock holder. The lock manager only notifies the front of the queue. */
 async function notifyHolderChange(

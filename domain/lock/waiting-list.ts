@@ -130,7 +130,7 @@ export class ConflictCounter {
 
 /** Requests up to this position are checked at the base interval. */
 const CHECKED_OFTEN = 5;
-const MAX_CHECK_SLOWDOWN = 30;
+const MAX_CHECK_SLOWDOWN = 90;
 
 /**
  * How much less often than the first in the queue an operation checks that the lock manager still has its request. The

@@ -73,10 +73,10 @@ test('conflicts are counted as if each pair of scopes were compared', () => {
   );
 });
 
-test('625 queued operations check their requests less often than 30 at the front would', () => {
+test('625 queued operations check their requests less often than 20 at the front would', () => {
   const rates = Array.from({ length: 625 }, (_, position) => 1 / queueCheckSlowdown(position));
   assert.equal(rates[5], 1);
-  assert.ok(rates.reduce((sum, rate) => sum + rate) < 30);
+  assert.ok(rates.reduce((sum, rate) => sum + rate) < 20);
 });
 
 type Lives = ReadonlyMap<string, OperationLiveness>;
