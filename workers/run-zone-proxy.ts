@@ -1,5 +1,5 @@
 import { S3Client } from '@aws-sdk/client-s3';
-import type { Client } from '@grpc/grpc-js';
+import type { Connection } from '@temporalio/client';
 import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadContext } from '../connections/contexts.ts';
@@ -11,6 +11,7 @@ import { writeLog } from './log.ts';
 import { ZoneCaCache } from './zone-proxy/authorities.ts';
 import { readServerIdentity } from './zone-proxy/identity.ts';
 import { openZoneProxy } from './zone-proxy/server.ts';
+import { TemporalConnectionPool } from './zone-proxy/upstream.ts';
 
 /** How often the proxy reloads its certificate and the zones' CAs. A new zone's border takes longer than this to boot. */
 const REFRESH_MS = 10_000;
@@ -30,7 +31,9 @@ export async function run(): Promise<never> {
     );
   }
   const codec = await loadPayloadCodec(context, 'zone-proxy');
-  const { connection } = await connectTemporal(context, codec);
+  // This connection only checks that Temporal is reachable. The pool opens its own, with the same settings.
+  const connection = (await connectTemporal(context, codec)).connection as Connection;
+  await connection.close();
   const s3 = new S3Client({
     ...awsConnectionOf(context, 'zone-proxy'),
     forcePathStyle: context.aws.endpoint !== undefined,
@@ -40,8 +43,7 @@ export async function run(): Promise<never> {
   const proxy = await openZoneProxy({
     listen: zoneProxy.listen,
     identity,
-    // The gRPC client is protected only in the SDK's types.
-    temporal: (connection as unknown as { readonly client: Client }).client,
+    temporal: new TemporalConnectionPool(connection.options),
     namespace: temporal.namespace,
     apiKey: temporalConnectionOptions(context).apiKey,
     codec,

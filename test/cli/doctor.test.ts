@@ -7,7 +7,7 @@ import { ModifyEbsDefaultKmsKeyIdCommand, ResetEbsDefaultKmsKeyIdCommand } from 
 import { CreateRoleCommand, DeleteRolePolicyCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { CreateKeyCommand, DisableKeyCommand } from '@aws-sdk/client-kms';
 import { PutBucketVersioningCommand } from '@aws-sdk/client-s3';
-import { Client, credentials } from '@grpc/grpc-js';
+import { credentials } from '@grpc/grpc-js';
 import { parse, stringify } from 'yaml';
 import { workerRoleName } from '../../domain/aws/account-names.ts';
 import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
@@ -15,6 +15,7 @@ import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
+import { TemporalConnectionPool } from '../../workers/zone-proxy/upstream.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import {
   ACCOUNT,
@@ -47,7 +48,11 @@ before(async () => {
     listen: '127.0.0.1:0',
     namespace: 'dev',
     identity: { certificate: readFileSync(certFile), privateKey: readFileSync(keyFile) },
-    temporal: new Client('127.0.0.1:1', credentials.createInsecure()),
+    temporal: new TemporalConnectionPool({
+      address: '127.0.0.1:1',
+      credentials: credentials.createInsecure(),
+      channelArgs: {},
+    }),
   });
   zoneProxy.admit(new Map());
   const trust = { RoleName: 'worker-aws', AssumeRolePolicyDocument: TRUSTS_ACCOUNT };

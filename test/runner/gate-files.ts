@@ -79,6 +79,7 @@ export const GATE_FILES = {
     'test/workers/monitoring.test.ts': 0.8,
     'test/workers/tracing.test.ts': 0.8,
     'test/workers/version.test.ts': 0.8,
+    'test/workers/zone-proxy-balancer.test.ts': 0.3,
     'test/workflows/hand-written-input.test.ts': 0.2,
     'test/workflows/temporal-loss.test.ts': 0.8,
     'test/workflows/operation-server.test.ts': 0.8,

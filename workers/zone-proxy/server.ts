@@ -2,7 +2,6 @@ import {
   Metadata,
   Server,
   status,
-  type Client,
   type handleUnaryCall,
   type ServerUnaryCall,
   type ServiceError,
@@ -14,13 +13,13 @@ import { ALLOWED_TEMPORAL_CALLS, type TemporalCallFilter, type ZoneProxyCaller }
 import { ZoneCertificateProvider, type ZoneCaCertificates, type ServerIdentity } from './door.ts';
 import { TaskTokenSecrets } from './identity.ts';
 import { decryptTask, encryptRequest, retryRequest } from './payloads.ts';
+import type { TemporalConnectionPool } from './upstream.ts';
 
 export interface ZoneProxyOptions {
   /** The address to listen on, as `host:port`. */
   readonly listen: string;
   readonly identity: ServerIdentity;
-  /** The gRPC client that is connected to Temporal. */
-  readonly temporal: Client;
+  readonly temporal: TemporalConnectionPool;
   readonly namespace: string;
   readonly apiKey?: string | undefined;
   /** Decrypts the borders' tasks and encrypts their results (default: no keys). */
@@ -135,16 +134,19 @@ type Sender = (method: string, request: Buffer) => Promise<Buffer>;
 const senderFor =
   (call: ServerUnaryCall<Buffer, Buffer>, { temporal, namespace, apiKey }: ZoneProxyOptions): Sender =>
   (method, request) =>
-    new Promise((resolve, reject) => {
-      const metadata = metadataOf(call, namespace, apiKey);
-      const options = { deadline: call.getDeadline() };
-      const passed = temporal.makeUnaryRequest(
-        ...([SERVICE + method, passThrough, passThrough, request, metadata, options] as const),
-        (error: ServiceError | null, bytes?: Buffer) => (error ? reject(error) : resolve(bytes ?? EMPTY)),
-      );
-      // If the border cancels its call, cancel the call to Temporal too. A task delivered to it would be lost until timeout.
-      call.on('cancelled', () => passed.cancel());
-    });
+    temporal.use(
+      (client) =>
+        new Promise((resolve, reject) => {
+          const metadata = metadataOf(call, namespace, apiKey);
+          const options = { deadline: call.getDeadline() };
+          const passed = client.makeUnaryRequest(
+            ...([SERVICE + method, passThrough, passThrough, request, metadata, options] as const),
+            (error: ServiceError | null, bytes?: Buffer) => (error ? reject(error) : resolve(bytes ?? EMPTY)),
+          );
+          // If the border cancels its call, cancel the call to Temporal too. A task delivered to it would be lost until timeout.
+          call.on('cancelled', () => passed.cancel());
+        }),
+    );
 
 /** Decrypts a task. If that is impossible, returns the task to Temporal for a retry, and the border gets an empty poll. */
 async function decryptOrRetry(
