@@ -22,6 +22,7 @@ import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
+import { indexOperationRecord } from '../cloud/store/operation-index.ts';
 import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -67,6 +68,13 @@ export const cleanUpMutations = (
       decisions,
       steps: [...steps, ...stepsIn(history)],
     };
+    // The index comes first, because a retry stops as soon as it finds the record.
+    await indexOperationRecord(
+      s3,
+      bucket,
+      { operation, number: 1, endedAt: new Date(endedAt ?? Date.now()) },
+      signal,
+    );
     try {
       await putObject(
         s3,

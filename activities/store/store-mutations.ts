@@ -9,6 +9,7 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { deletePrefixes, putObject, putS3DocumentIfAbsent } from '../cloud/store/objects.ts';
+import { indexOperationRecord } from '../cloud/store/operation-index.ts';
 import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -87,11 +88,15 @@ export const storeMutations = (
       const name = { bucket: zoneStore, key: `${operationFolder(operation)}${n}.json` };
       try {
         await putS3DocumentIfAbsent(s3, name, content, FORMAT_METADATA);
-        return { key: name.key };
       } catch (error) {
         const taken = error instanceof ZonewrightError && error.type === 'Conflict';
         if (!taken || number !== undefined) throw error;
+        continue;
       }
+      const { endedAt = Date.now() } = record.content as { readonly endedAt?: string };
+      const entry = { operation, number: n, endedAt: new Date(endedAt) };
+      await indexOperationRecord(s3, zoneStore, entry, cancellationSignal);
+      return { key: name.key };
     }
   }),
 });

@@ -2,6 +2,8 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
+import { skipUnreadable } from '../../domain/store/formats.ts';
+import { warnUnreadableDocument } from '../unreadable.ts';
 import { UnknownOperation } from './describe.ts';
 import { listOperations, type OperationFilter, type OperationSummary } from './operations.ts';
 import {
@@ -60,6 +62,16 @@ export async function exportOperations(
       const one = remaining.get(record.operation) ?? operationSummaryFromRecord(record);
       if (matches(one, filter)) take({ ...one, record });
       remaining.delete(record.operation);
+    }
+    if (filter.since === undefined) return;
+    // The index of recent records lacks those that a worker of an earlier release wrote.
+    for (const one of remaining.values()) {
+      if (one.endedAt === undefined) continue;
+      const reading = findOperationRecord(aws, context.store.bucket, one.operation);
+      const record = await skipUnreadable(reading, warnUnreadableDocument);
+      if (record === undefined) continue;
+      take({ ...one, record });
+      remaining.delete(one.operation);
     }
   });
   for (const one of remaining.values()) take(one);

@@ -1,12 +1,20 @@
 /** Reads operation records from the zone store. Records outlive Temporal's retention period. */
+import { ListObjectsV2Command, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { z } from 'zod';
 import type { OperationActors, RecordedActor } from '../../domain/approvals/actors.ts';
+import { DAY, MINUTE } from '../../domain/durations.ts';
 import type { AnsweredQuestion, Explanation, StepView } from '../../domain/explain.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { parseOperationName } from './describe.ts';
 import type { OperationSummary } from './operations.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
+import {
+  OPERATION_INDEX_FOLDER,
+  operationIndexStart,
+  parseOperationIndexKey,
+} from '../../domain/store/operation-index.ts';
+import { operationFolder, OPERATIONS_FOLDER } from '../../domain/store/operation-text.ts';
 import { warnUnreadableDocument } from '../unreadable.ts';
 
 export const operationRecordSchema = z.looseObject({
@@ -35,16 +43,20 @@ export const operationRecordSchema = z.looseObject({
 });
 export type OperationRecord = z.output<typeof operationRecordSchema>;
 
-const PREFIX = 'operations/';
 /** Matches a record's key, but not the plan that is stored in the same folder. */
 const RECORD = /\/\d+\.json$/;
 /** Number of records to read concurrently. */
 const READ_CONCURRENCY = 16;
+/**
+ * How far back the index is used: a day, and a margin for `--since 1d`. During an upgrade or after a rollback, workers
+ * of an earlier release write records without index entries. Temporal still lists those operations for at least a day.
+ */
+const INDEX_WINDOW_MS = DAY + 5 * MINUTE;
 
 type Store = Pick<AwsClients, 's3'>;
 
 export interface OperationRecordFilter {
-  /** Skip records last written before this time, without reading them. */
+  /** Skip operations that are known to have ended before this time, without reading their records. */
   readonly since?: Date | undefined;
   /** Names of operations to skip. */
   readonly except?: ReadonlySet<string>;
@@ -54,6 +66,50 @@ export interface OperationRecordFilter {
   readonly idPrefix?: string;
 }
 
+interface RecordLocation {
+  readonly operation: string;
+  readonly key: string;
+  /** When the operation ended or the record was written, in milliseconds since the epoch. */
+  readonly at: number;
+}
+
+/** Lists the records of operations whose name has a prefix. It takes a request for every 1,000 objects in their folders. */
+async function listRecords(
+  aws: Store,
+  bucket: string,
+  prefix: string,
+  since: Date | undefined,
+): Promise<RecordLocation[]> {
+  return (await listObjects(aws, bucket, OPERATIONS_FOLDER + prefix))
+    .filter(({ key, modifiedAt }) => RECORD.test(key) && (since === undefined || modifiedAt >= since))
+    .map(({ key, modifiedAt }) => ({
+      operation: key.slice(OPERATIONS_FOLDER.length, key.lastIndexOf('/')),
+      key,
+      at: modifiedAt.getTime(),
+    }));
+}
+
+/** True if the time is recent, and the workers were already writing the index then. */
+async function indexCovers({ s3 }: Store, Bucket: string, since: Date): Promise<boolean> {
+  if (since.getTime() < Date.now() - INDEX_WINDOW_MS) return false;
+  // Several entries, because clean-up can add one for an operation that was terminated long ago.
+  const oldest = new ListObjectsV2Command({ Bucket, Prefix: OPERATION_INDEX_FOLDER, MaxKeys: 100 });
+  const { Contents = [] } = await s3.send(oldest);
+  return Contents.some(({ LastModified }) => LastModified !== undefined && LastModified < since);
+}
+
+/** Lists the records of the operations that ended at or after a time, however many older ones there are. */
+async function listIndexedRecords({ s3 }: Store, Bucket: string, since: Date): Promise<RecordLocation[]> {
+  const found: RecordLocation[] = [];
+  const range = { Bucket, Prefix: OPERATION_INDEX_FOLDER, StartAfter: operationIndexStart(since) };
+  for await (const { Contents = [] } of paginateListObjectsV2({ client: s3 }, range))
+    for (const { operation, number, endedAt } of Contents.flatMap(
+      ({ Key = '' }) => parseOperationIndexKey(Key) ?? [],
+    ))
+      found.push({ operation, key: `${operationFolder(operation)}${number}.json`, at: endedAt.getTime() });
+  return found;
+}
+
 /** Lazily yields the latest record of each operation, newest operation first. */
 export async function* readOperationRecords(
   aws: Store,
@@ -61,18 +117,15 @@ export async function* readOperationRecords(
   { since, except, name, idPrefix = '' }: OperationRecordFilter,
 ): AsyncGenerator<OperationRecord> {
   const { workflowId, run } = parseOperationName(name ?? '');
-  const prefix =
-    name === undefined
-      ? `${PREFIX}${idPrefix}`
-      : `${PREFIX}${workflowId}.${run === undefined ? '' : `${run}/`}`;
-  const latest = new Map<string, { readonly key: string; readonly at: number }>();
-  for (const { key, modifiedAt } of await listObjects(aws, bucket, prefix)) {
-    if (!RECORD.test(key) || (since !== undefined && modifiedAt < since)) continue;
-    const operation = key.slice(PREFIX.length, key.lastIndexOf('/'));
-    const at = modifiedAt.getTime();
-    if (except?.has(operation) !== true && (latest.get(operation)?.at ?? 0) < at)
-      latest.set(operation, { key, at });
-  }
+  const prefix = name === undefined ? idPrefix : `${workflowId}.${run === undefined ? '' : `${run}/`}`;
+  const found =
+    prefix === '' && since !== undefined && (await indexCovers(aws, bucket, since))
+      ? await listIndexedRecords(aws, bucket, since)
+      : await listRecords(aws, bucket, prefix, since);
+  const latest = new Map<string, RecordLocation>();
+  for (const one of found)
+    if (except?.has(one.operation) !== true && (latest.get(one.operation)?.at ?? 0) <= one.at)
+      latest.set(one.operation, one);
   // A caller that asks for one operation must not get an older run in place of an unreadable record.
   const onUnreadable = name === undefined ? warnUnreadableDocument : undefined;
   const newest = [...latest.values()].toSorted((a, b) => b.at - a.at);

@@ -1,7 +1,9 @@
 /** Long texts of an operation. They grow with the zone, so they are kept in the zone store and transferred in pages. */
 
+export const OPERATIONS_FOLDER = 'operations/';
+
 /** The folder of an operation's plan, records and the state that one run passes to the next. */
-export const operationFolder = (operation: string): string => `operations/${operation}/`;
+export const operationFolder = (operation: string): string => `${OPERATIONS_FOLDER}${operation}/`;
 
 /** The page length in characters, chosen so that an escaped page fits in one payload. */
 const PAGE_LENGTH = 16_000;

@@ -21,6 +21,8 @@ export const CREDENTIALS = { accessKeyId: 'AKIAEXAMPLEEXAMPLE00', secretAccessKe
 export interface TestStore extends AsyncDisposable {
   readonly endpoint: string;
   readonly client: S3Client;
+  /** The folder in which the server keeps each object as a file. */
+  readonly bucketFolder: string;
   put(key: string, text: string): Promise<void>;
   get(key: string): Promise<string>;
 }
@@ -43,6 +45,7 @@ export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
   return {
     endpoint,
     client,
+    bucketFolder: join(folder, 's3', BUCKET),
     async put(key, text) {
       await client.send(new PutObjectCommand({ Bucket: BUCKET, Key: key, Body: text }));
     },

@@ -39,6 +39,7 @@ export const GATE_FILES = {
     'test/cli/login.test.ts': 0.8,
     'test/cli/metrics.test.ts': 0.8,
     'test/cli/notify.test.ts': 0.8,
+    'test/cli/op-index.test.ts': 1.5,
     'test/cli/op-progress.test.ts': 0.8,
     'test/cli/op-records.test.ts': 0.8,
     'test/cli/op-text.test.ts': 0.3,
