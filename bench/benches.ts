@@ -2,8 +2,9 @@
 import { backup } from './benches/backup.ts';
 import { bake } from './benches/bake.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
+import { limits } from './benches/limits.ts';
 import { operations } from './benches/operations.ts';
 import { start } from './benches/start.ts';
 import type { Bench } from './bench.ts';
 
-export const BENCHES: readonly Bench[] = [start, operations, bake, hollowRoll, largeRoll, backup];
+export const BENCHES: readonly Bench[] = [start, operations, bake, hollowRoll, largeRoll, backup, limits];

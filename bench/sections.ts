@@ -166,6 +166,22 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       list('', same('peak memory')),
     ],
   },
+  limits: {
+    method:
+      'Three limits of scale. 32 simulated borders in 16 zones keep 10 polls each open through one zone proxy, which reaches Temporal through an HAProxy that allows 128 streams on a connection. A projector routes 20,000 instances of 200 services on 500 nodes, timed until their DNS records are in etcd. `op list --since 1h` finds one recent record among older ones on a local S3 server.',
+    tables: [
+      list('', {
+        '32 borders: polls that reach Temporal': '32 borders/open polls',
+        '32 borders: one activity in each of 16 zones': '32 borders/an activity in every zone',
+        '20,000 instances: routing all of them': '20,000 instances/route all',
+        '20,000 instances: routing one more': '20,000 instances/route one more',
+      }),
+      rowPerGroup('`op list --since 1h`', same('100 records', '50,000 records'), {
+        'S3 requests': 'S3 requests',
+        time: 'op list',
+      }),
+    ],
+  },
 };
 
 /** The keys of the figures that the page shows for a benchmark. */
