@@ -5,5 +5,6 @@ import type { Tool } from './tool.ts';
 export const packer: Tool = {
   name: 'packer',
   version: '1.6',
-  source: { kind: 'packages', packages: [debianProgram('packer', 'usr/bin/packer', 30)], file: 'packer' },
+  // Packer starts its plugins by executing itself, which fails behind the wrapper script.
+  source: { kind: 'packages', packages: [debianProgram('packer', 'usr/bin/packer', 30)], file: 'lib/packer' },
 };

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DescribeKeyPairsCommand } from '@aws-sdk/client-ec2';
 import { stringify } from 'yaml';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
@@ -19,6 +20,8 @@ import { BOOT_TEST, SWEEPS, WAIT_FOR_PROFILE } from '../stages.ts';
 
 /** The kinds of resource that a bake is meant to leave. */
 const RESULTS = new Set(['image', 'snapshot', 's3-prefix']);
+
+type Resource = Pick<InventoryItem, 'kind' | 'id'>;
 
 interface ImageBuilder {
   readonly name: string;
@@ -66,7 +69,7 @@ async function measureBuild(state: SandboxState, tool: ImageBuilder, label: stri
 
 async function measureKill(state: SandboxState, tool: ImageBuilder, label: string, figures: Measurements) {
   const known = new Set((await inventory(state)).map(({ id }) => id));
-  const added = async (): Promise<InventoryItem[]> =>
+  const added = async (): Promise<Resource[]> =>
     (await inventory(state)).filter(({ id, kind }) => !known.has(id) && !RESULTS.has(kind));
   const before = lastSequence(await callsSince(state, 0));
   await tool.buildWithKill(label, async () => {
@@ -83,10 +86,14 @@ async function measureKill(state: SandboxState, tool: ImageBuilder, label: strin
   figures.add('other resources left', left.filter(({ kind }) => kind !== 'instance').length, about);
 }
 
-async function inventory({ awsEndpoint }: SandboxState): Promise<InventoryItem[]> {
-  const response = await fetch(`${awsEndpoint}/_sandbox/inventory`);
+/** Lists the account's resources. The sandbox's inventory lacks key pairs, which zonewright never creates. */
+async function inventory(state: SandboxState): Promise<Resource[]> {
+  const response = await fetch(`${state.awsEndpoint}/_sandbox/inventory`);
   if (!response.ok) throw new Error(`Cannot list resources: the AWS API proxy returned ${response.status}`);
-  return (await response.json()) as InventoryItem[];
+  const ec2 = ec2Client(state);
+  const { KeyPairs = [] } = await ec2.send(new DescribeKeyPairsCommand({})).finally(() => ec2.destroy());
+  const keyPairs = KeyPairs.map(({ KeyName = '' }) => ({ kind: 'key-pair', id: KeyName }));
+  return [...((await response.json()) as Resource[]), ...keyPairs];
 }
 
 const commandsFor = (label: string): string => `echo ${label} > /etc/bench`;

@@ -269,3 +269,12 @@ test('a new instance profile is not visible to launches for a while', async () =
   const { Instances } = await until(() => launch().catch(() => undefined));
   assert.match(Instances![0]!.IamInstanceProfile!.Arn!, /instance-profile\/fresh$/);
 });
+
+test('an empty instance profile name launches an instance without a profile', async () => {
+  const { SubnetId } = await makeNetwork();
+  const launch = { ImageId: front.sourceImageId, SubnetId, MinCount: 1, MaxCount: 1 };
+  const { Instances } = await front.ec2.send(
+    new RunInstancesCommand({ ...launch, IamInstanceProfile: { Name: '' } }),
+  );
+  assert.equal(Instances![0]!.IamInstanceProfile, undefined);
+});

@@ -17,6 +17,8 @@ export function instanceProfileEmulation(world: SimulatedAccount): AwsBehaviorMi
         changedAt.set(call.params.get('InstanceProfileName') ?? '', Date.now());
         return answer;
       }
+      // EC2 takes an empty name as no profile. Packer sends one.
+      if (call.params.get('IamInstanceProfile.Name') === '') call.params.delete('IamInstanceProfile.Name');
       const given = call.params.get('IamInstanceProfile.Name') ?? call.params.get('IamInstanceProfile.Arn');
       if (given === null) return next(call);
       const name = given.split('/').at(-1) ?? '';
