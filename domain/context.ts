@@ -234,6 +234,14 @@ const contextFields = z.strictObject({
   store: z
     .strictObject({
       bucket: bucket.meta({ description: 'The name of the S3 bucket, without "s3://".' }),
+      keepOldVersionsDays: z.int().min(7).max(36_500).exactOptional().meta({
+        description:
+          'The number of days after which replaced versions of manifests and other rewritten documents are permanently deleted. Backups, keys and records are not affected. Run "zonewright aws setup" after changing it. Default: they are kept forever.',
+      }),
+      keepRecordsDays: z.int().min(90).max(36_500).exactOptional().meta({
+        description:
+          'The number of days after which the "aws" worker permanently deletes access records, and the records and plans of ended operations. Default: they are kept forever.',
+      }),
       replica: replicaSchema.exactOptional().meta({
         description:
           'A second bucket with its own KMS key, to which each proven backup is copied. "zonewright aws setup --replica" creates both. Default: no copies.',

@@ -25,6 +25,7 @@ import { workflowBundle } from './bundle.ts';
 import { handWrittenInputActivities } from './hand-written-inputs.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { startProofStoreLoop } from './proof-store.ts';
+import { runStorePruningLoop } from './store-pruning.ts';
 import { payloadEncryptionOptions } from './payload-encryption.ts';
 import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
 import { installTemporalRuntime } from './runtime.ts';
@@ -198,6 +199,8 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
       void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
   if (config.hosts.includes('pki'))
     await startProofStoreLoop(clientsOf(config.context, 'pki'), config.context, ended.signal);
+  if (config.hosts.includes('aws'))
+    void runStorePruningLoop(clientsOf(config.context, 'aws').s3, config.context.store, ended.signal);
   if (config.hosts.includes('workflows'))
     await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
   for (const host of config.hosts)

@@ -7,6 +7,7 @@ import { workerRoleName } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
 import { iamPolicyNamesFor, workerRolesFor } from '../aws/worker-roles.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
+import { storeLifecycleRules } from '../store/lifecycle.ts';
 import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
 
 /** The CloudFormation stack's name. An account has only one such stack, because IAM names are global across regions. */
@@ -19,6 +20,7 @@ export type RetainedResource = (typeof RETAINED_RESOURCES)[number];
 export interface AccountSpec extends PolicyAccountContext {
   /** The environment's domain. */
   readonly domain: string;
+  readonly keepOldVersionsDays?: number;
   /** Resources that already exist outside the stack. The template leaves them out. */
   readonly present: readonly RetainedResource[];
 }
@@ -44,7 +46,9 @@ export const TRUSTED_ARNS_PARAMETER = 'Trusted';
 
 export function accountStackTemplate(spec: AccountSpec): StackTemplate {
   const parts = {
-    Store: bucketResources(spec),
+    Store: bucketResources(spec, {
+      LifecycleConfiguration: { Rules: storeLifecycleRules(spec.keepOldVersionsDays) },
+    }),
     SealingKey: keyResources(SECRETS_KMS_KEY_ALIAS, 'Seals secrets of zones'),
     Domain: hostedZone(spec),
   };

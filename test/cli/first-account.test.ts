@@ -16,6 +16,7 @@ import {
   CreateLoadBalancerCommand,
   ElasticLoadBalancingV2Client,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
+import { GetBucketLifecycleConfigurationCommand } from '@aws-sdk/client-s3';
 import { stringify } from 'yaml';
 import { quotaIssues } from '../../clients/quotas.ts';
 import { executeChangeSet, createChangeSet, waitForStableStack } from '../../clients/setup/change-set.ts';
@@ -46,11 +47,14 @@ const contextOf = (bucket: string) => ({
   environment: { name: 'prod', domain: 'prod.example.com' },
 });
 
-function setUp(t: TestContext, bucket: string, ...flags: string[]) {
+const setUp = (t: TestContext, bucket: string, ...flags: string[]) =>
+  setUpWith(t, contextOf(bucket), ...flags);
+
+function setUpWith(t: TestContext, context: object, ...flags: string[]) {
   const { env } = createTestUser(t);
   const folder = join(env['ZONEWRIGHT_HOME'] ?? assert.fail(), 'contexts');
   mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, 'prod.yaml'), stringify(contextOf(bucket)));
+  writeFileSync(join(folder, 'prod.yaml'), stringify(context));
   return runWithEnv({ ...env, ZONEWRIGHT_CONTEXT: 'prod' }, 'aws', 'setup', ...flags);
 }
 
@@ -78,6 +82,26 @@ test("a stack that an earlier release set up with another account's bucket can s
   const { code, stdout, stderr } = await setUp(t, 'our-own-store', '--template');
   assert.equal(code, 0, stderr);
   assert.match(stdout, /"BucketName": "our-own-store"/);
+});
+
+test("setup gives the bucket lifecycle rules, with the context's limit for old versions", async (t) => {
+  await using account = await startAwsProxy();
+  const context = {
+    ...contextOf('any'),
+    aws: { ...connection(), endpoint: account.url },
+    store: { bucket: 'with-rules', keepOldVersionsDays: 45 },
+  };
+  const { code, stderr } = await setUpWith(t, context, '--yes');
+  assert.equal(code, 0, stderr);
+  const { Rules = [] } = await withAws({ name: 'prod', ...context }, ({ s3 }) =>
+    s3.send(new GetBucketLifecycleConfigurationCommand({ Bucket: 'with-rules' })),
+  );
+  assert.partialDeepStrictEqual(Rules, [
+    { AbortIncompleteMultipartUpload: { DaysAfterInitiation: 7 } },
+    { Filter: { Prefix: 'operations/.by-end/' }, Expiration: { Days: 30 } },
+    { Filter: { Prefix: 'recipes/' }, Transitions: [{ StorageClass: 'INTELLIGENT_TIERING' }] },
+    { Filter: { Prefix: 'notifications/' }, NoncurrentVersionExpiration: { NoncurrentDays: 45 } },
+  ]);
 });
 
 test('addresses of load balancers do not count against the Elastic IP quota', async () => {

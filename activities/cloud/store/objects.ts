@@ -173,8 +173,15 @@ export async function deleteS3ObjectVersion(
 }
 
 /** Lists all versions of all objects with a prefix, excluding delete markers. */
-export const listObjectVersions = (s3: S3Client, Bucket: string, Prefix: string, signal: AbortSignal) =>
-  allPages<{ key: string; versionId: string }>(async (marker) => {
+export const listObjectVersions = async (s3: S3Client, bucket: string, prefix: string, signal: AbortSignal) =>
+  (await listDatedObjectVersions(s3, bucket, prefix, signal)).map(({ key, versionId }) => ({
+    key,
+    versionId,
+  }));
+
+/** Like `listObjectVersions`, with the time at which each version was written. */
+export const listDatedObjectVersions = (s3: S3Client, Bucket: string, Prefix: string, signal: AbortSignal) =>
+  allPages<{ key: string; versionId: string; modifiedAt: Date }>(async (marker) => {
     const [KeyMarker, VersionIdMarker] = marker?.split('\n') ?? [];
     const command = new ListObjectVersionsCommand({
       Bucket,
@@ -184,9 +191,10 @@ export const listObjectVersions = (s3: S3Client, Bucket: string, Prefix: string,
     });
     const page = await s3.send(command, { abortSignal: signal });
     return {
-      items: (page.Versions ?? []).map(({ Key = '', VersionId = 'null' }) => ({
+      items: (page.Versions ?? []).map(({ Key = '', VersionId = 'null', LastModified = new Date() }) => ({
         key: Key,
         versionId: VersionId,
+        modifiedAt: LastModified,
       })),
       next: page.IsTruncated ? `${page.NextKeyMarker}\n${page.NextVersionIdMarker ?? ''}` : undefined,
     };

@@ -11,6 +11,7 @@ import {
   type LifecycleRule,
   type ObjectLockConfiguration,
   type PublicAccessBlockConfiguration,
+  type TransitionStorageClass,
   type VersioningConfiguration,
 } from '@aws-sdk/client-s3';
 
@@ -51,14 +52,19 @@ interface StackLifecycleRule extends Pick<
   'Status' | 'NoncurrentVersionExpiration' | 'AbortIncompleteMultipartUpload'
 > {
   readonly Id: string;
-  readonly Prefix: string;
+  readonly Prefix?: string;
+  readonly Transitions?: readonly {
+    readonly StorageClass: TransitionStorageClass;
+    readonly TransitionInDays: number;
+  }[];
   readonly ExpirationInDays?: number;
   readonly ExpiredObjectDeleteMarker?: boolean;
 }
 
 const toS3LifecycleRule = ({
   Id,
-  Prefix,
+  Prefix = '',
+  Transitions,
   ExpirationInDays,
   ExpiredObjectDeleteMarker,
   ...same
@@ -66,7 +72,10 @@ const toS3LifecycleRule = ({
   ...same,
   ID: Id,
   Filter: { Prefix },
-  Expiration: { Days: ExpirationInDays, ExpiredObjectDeleteMarker },
+  Transitions: Transitions?.map(({ StorageClass, TransitionInDays: Days }) => ({ StorageClass, Days })),
+  ...((ExpirationInDays ?? ExpiredObjectDeleteMarker) !== undefined && {
+    Expiration: { Days: ExpirationInDays, ExpiredObjectDeleteMarker },
+  }),
 });
 
 export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> = {

@@ -1,0 +1,60 @@
+/** Selects what to delete from the zone store where a lifecycle rule, which matches only a fixed prefix, cannot. */
+import { DAY } from '../durations.ts';
+import { OPERATIONS_FOLDER } from './operation-text.ts';
+
+export interface StoredVersion {
+  readonly key: string;
+  readonly versionId: string;
+  readonly modifiedAt: Date;
+}
+
+/** The documents of a zone that operations keep rewriting. Nothing reads their old versions. */
+const REWRITTEN =
+  /^zones\/[^/]+\/(manifest\.json|services\.json|revisions\/[^/]+\.json|backups\/retention\.json)$/;
+
+const ACCESS_RECORD = /^zones\/[^/]+\/access\/[^/]+\.json$/;
+const OPERATION_RECORD = /\/\d+\.json$/;
+/** A machine's user data, which a zone's manifest can refer to long after the operation. */
+const USER_DATA = /\/[0-9a-f]{64}\.txt$/;
+
+/**
+ * Returns the versions of rewritten zone documents that were replaced over `days` ago.
+ *
+ * @param versions in S3's order: the versions of a key from newest to oldest
+ */
+export function supersededVersions(
+  versions: readonly StoredVersion[],
+  days: number,
+  now: number,
+): StoredVersion[] {
+  const byKey = Map.groupBy(
+    versions.filter(({ key }) => REWRITTEN.test(key)),
+    ({ key }) => key,
+  );
+  return [...byKey.values()].flatMap((all) =>
+    all.filter((_, n) => n > 0 && all[n - 1]!.modifiedAt.getTime() < now - days * DAY),
+  );
+}
+
+/**
+ * Returns the access records, and the objects of ended operations, that are older than `days`. An operation without a
+ * record may still be running, so its objects stay. Records come last, so that an interrupted deletion is resumed.
+ */
+export function expiredRecords(
+  versions: readonly StoredVersion[],
+  days: number,
+  now: number,
+): StoredVersion[] {
+  const isOld = ({ modifiedAt }: StoredVersion): boolean => modifiedAt.getTime() < now - days * DAY;
+  const isRecord = ({ key }: StoredVersion): boolean => OPERATION_RECORD.test(key);
+  const byOperation = Map.groupBy(
+    versions.filter((one) => one.key.startsWith(OPERATIONS_FOLDER)),
+    ({ key }) => key.slice(0, key.lastIndexOf('/')),
+  );
+  const ended = [...byOperation.values()].filter((all) => all.some(isRecord) && all.every(isOld)).flat();
+  return [
+    ...versions.filter((one) => ACCESS_RECORD.test(one.key) && isOld(one)),
+    ...ended.filter((one) => !isRecord(one) && !USER_DATA.test(one.key)),
+    ...ended.filter(isRecord),
+  ];
+}
