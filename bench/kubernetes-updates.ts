@@ -9,6 +9,8 @@ import type { HollowZone } from '../test/services/hollow-zone.ts';
 
 const PORT = 8080;
 const POLL_MS = 20;
+/** Time for the request rate limiters of the controller manager and the scheduler to refill. */
+const REFILL_MS = 2_000;
 const ARGO = 'argoproj.io';
 
 interface Workload {
@@ -34,7 +36,8 @@ interface Kind {
 export const DEPLOYMENT: Kind = {
   kind: 'Deployment',
   apiVersion: 'apps/v1',
-  strategy: () => ({}),
+  // The defaults of a zonewright service. A Deployment's own are 25% for both.
+  strategy: () => ({ strategy: { rollingUpdate: { maxSurge: '100%', maxUnavailable: 0 } } }),
   isDone: ({ updatedReplicas, replicas, availableReplicas }, all) =>
     [updatedReplicas, replicas, availableReplicas].every((one) => one === all),
 };
@@ -114,6 +117,17 @@ export class KubernetesUpdates {
     while ((await this.#read(kind, replicas)).status?.replicas !== replicas) await sleep(POLL_MS * 10);
     const { sent, failed } = await load.stop();
     return { seconds, sent, failed };
+  }
+
+  /** Waits until the previous rollout no longer affects the next: its old pods are gone and the rate limiters are full. */
+  async settle(): Promise<void> {
+    for (;;) {
+      const { items } = (await this.#request('GET', '/api/v1/namespaces/default/pods')) as {
+        items: { metadata: { deletionTimestamp?: string } }[];
+      };
+      if (items.every(({ metadata }) => metadata.deletionTimestamp === undefined)) return sleep(REFILL_MS);
+      await sleep(POLL_MS * 10);
+    }
   }
 
   async #url(name: string): Promise<string> {

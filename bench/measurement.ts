@@ -1,6 +1,6 @@
 /** The results of a benchmark: named values, each sampled once or more. */
 
-export type Unit = 's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'resources' | 'per s';
+export type Unit = 's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'resources' | 'per s' | 'times';
 
 export interface Measurement {
   readonly name: string;

@@ -7,17 +7,21 @@ import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
 import { measureRegistrations } from '../registrations.ts';
-import { readOperationFigures } from '../history.ts';
+import { readOperationFigures, stage } from '../history.ts';
 import { DEPLOYMENT, KubernetesUpdates, ROLLOUT } from '../kubernetes-updates.ts';
 import { Measurements } from '../measurement.ts';
 import { POD_RANGES } from '../own-network.ts';
+import { sum } from '../processes.ts';
 import { addOperation, ROLL_STAGES } from '../stages.ts';
+import { startCountingCost } from './hollow-roll-cost.ts';
 import { RATE, type HollowRolls } from './hollow-roll.ts';
 
 const PORT = 8080;
 const NAMES = { Deployment: 'rolling update of a Deployment', Rollout: 'blueGreen of Argo Rollouts' };
 /** Target for a roll's overhead in seconds (total time minus waiting for readiness), by number of instances. */
 const TARGETS: Readonly<Record<number, number>> = { 5: 3, 20: 4 };
+/** Target for a roll's duration as a multiple of the Deployment's, by number of instances. */
+const RATIO_TARGETS: Readonly<Record<number, number>> = { 500: 1.3 };
 
 const { sizes, repeat, withArgo } = JSON.parse(process.argv[2] ?? '') as HollowRolls;
 const figures = new Measurements();
@@ -30,13 +34,25 @@ try {
     await rollTo(size, 'web:0');
     for (let round = 1; round <= repeat; round++) {
       const group = `n = ${size}`;
+      const baselines = new Map<string, number>();
       for (const kind of kinds) {
         const name = NAMES[kind.kind as keyof typeof NAMES];
-        const { seconds, failed } = await updates.update(kind, size, round, RATE);
+        const { seconds, failed } = await withCost(updates, `${group}, ${kind.kind}`, () =>
+          updates.update(kind, size, round, RATE),
+        );
         figures.add(name, seconds, { unit: 's', group });
         figures.add(`${name}: failed requests`, failed, { unit: 'calls', group });
+        baselines.set(name, seconds);
       }
-      await measure(size, `web:${round}`, group);
+      const seconds = await withCost(updates, `${group}, zonewright`, () =>
+        measure(size, `web:${round}`, group),
+      );
+      const target = RATIO_TARGETS[size];
+      figures.add('ratio to the Deployment', seconds / (baselines.get(NAMES.Deployment) ?? NaN), {
+        unit: 'times',
+        group,
+        ...(target === undefined ? {} : { target }),
+      });
       process.send?.(`${size} instances: ${round} of ${repeat}`);
     }
   }
@@ -49,7 +65,21 @@ try {
 }
 process.send?.(figures.all(), () => process.exit(0));
 
-async function measure(size: number, image: string, group: string): Promise<void> {
+/** Runs a rollout in a settled zone, and records its CPU time and its requests for pods. */
+async function withCost<T>(updates: KubernetesUpdates, group: string, rollout: () => Promise<T>): Promise<T> {
+  await updates.settle();
+  const readCost = await startCountingCost(lab.zone.access.kubernetes);
+  const result = await rollout();
+  const { cpuSeconds, podWrites, podLists } = await readCost();
+  for (const [label, seconds] of Object.entries(cpuSeconds))
+    figures.add(`CPU time: ${label}`, seconds, { unit: 's', group });
+  figures.add('writes to pods', podWrites, { unit: 'calls', group });
+  figures.add('lists of pods', podLists, { unit: 'calls', group });
+  return result;
+}
+
+/** Rolls the service under load. Returns the roll's duration in seconds. */
+async function measure(size: number, image: string, group: string): Promise<number> {
   const load = startHttpLoadGenerator({
     url: `http://127.0.0.1:${lab.zone.border.httpPort}/`,
     host: `web-${size}.${lab.zoneState.domain}`,
@@ -61,6 +91,8 @@ async function measure(size: number, image: string, group: string): Promise<void
   const operation = await readOperationFigures(lab.client, handle.workflowId);
   const batches = operation.activities.filter(({ type }) => type === 'service.grow').length;
   addOperation(figures, group, operation, ROLL_STAGES, NAMES.Deployment);
+  const inStages = sum(ROLL_STAGES.map(([, matches]) => stage(operation, matches) ?? 0));
+  figures.add('planning, preparing and committing', operation.seconds - inStages, { unit: 's', group });
   const target = TARGETS[size];
   figures.add('overhead beyond readiness', operation.seconds - (batches * READY_MS) / 1_000, {
     unit: 's',
@@ -69,6 +101,7 @@ async function measure(size: number, image: string, group: string): Promise<void
   });
   figures.add('requests', sent, { unit: 'calls', group });
   figures.add('failed requests', failed, { unit: 'calls', group, target: 0 });
+  return operation.seconds;
 }
 
 async function rollTo(size: number, image: string) {

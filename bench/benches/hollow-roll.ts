@@ -34,5 +34,5 @@ export const hollowRoll: Bench = {
 export const largeRoll: Bench = {
   name: 'large-roll',
   what: 'A rollout of 500 simulated instances, compared with a Deployment',
-  run: (options) => measure({ sizes: [500], repeat: 1, withArgo: false }, options),
+  run: (options) => measure({ sizes: [500], repeat: options.repeat, withArgo: false }, options),
 };
