@@ -1,7 +1,8 @@
 import { Context } from '@temporalio/activity';
 import type { ServicesAccess } from './access.ts';
 import { readServiceRouting, type ServiceRouting } from './routing.ts';
-import { connectKubernetesClients, listInstancePods } from './stateful-sets.ts';
+import { listInstancePods } from './instance-pods.ts';
+import { connectKubernetesClients } from './stateful-sets.ts';
 
 /**
  * Reads a service's routing, corrected with data from Kubernetes. When a service loses all its registrations in

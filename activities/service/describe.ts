@@ -6,7 +6,8 @@ import { borderVersionDependentAttributes } from '../../domain/services/plan/bor
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
-import { connectKubernetesClients, listInstancePods, listStatefulSets } from './stateful-sets.ts';
+import { listInstancePods, type InstancePod } from './instance-pods.ts';
+import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
 export interface ServiceDescription {
@@ -19,15 +20,17 @@ export interface ServiceDescription {
   readonly known?: readonly string[];
 }
 
+/** @param listed the service's pods, if the caller has just listed them */
 export async function describeService(
   access: ServicesAccess,
   service: string,
   signal: AbortSignal,
+  listed?: readonly InstancePod[],
 ): Promise<ServiceDescription> {
   const api = connectKubernetesClients(access.kubernetes, signal);
   const [sets, pods, routing, scalers] = await Promise.all([
     listStatefulSets(api, service),
-    listInstancePods(api, service),
+    listed ?? listInstancePods(api, service),
     readEffectiveRouting(access, service),
     api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: SERVICES_NAMESPACE }),
   ]);

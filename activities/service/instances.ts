@@ -5,7 +5,8 @@ import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { probeServiceInstance } from './probe-instance.ts';
-import { listInstancePods, type KubernetesClients, type InstancePod } from './stateful-sets.ts';
+import type { InstancePod } from './instance-pods.ts';
+import type { KubernetesClients } from './stateful-sets.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 
@@ -22,6 +23,7 @@ export interface ServiceInstanceRange extends Pick<Generation, 'generation' | 'f
 /**
  * Checks that instances are running, pass their probes, and respond to a direct health check at their pod IP.
  *
+ * @param generationPods all pods of the instances' generation
  * @param withEvents adds a failing pod's events to the wait reason. This is expensive, because the API server scans
  *   all events in the namespace.
  * @throws {NotYet} while an instance is not healthy yet
@@ -30,12 +32,12 @@ export interface ServiceInstanceRange extends Pick<Generation, 'generation' | 'f
 export async function requireHealthyServiceInstances(
   cluster: KubernetesClients,
   instances: ServiceInstanceRange,
+  generationPods: readonly InstancePod[],
   health: HealthCheck,
-  signal: AbortSignal,
-  withEvents = true,
+  withEvents: boolean,
 ): Promise<void> {
-  const pods = await requireRunning(cluster, instances, withEvents);
-  const answers = await Promise.all(pods.map((pod) => probeServiceInstance(pod.ip, health, signal)));
+  const pods = await requireRunning(cluster, instances, generationPods, withEvents);
+  const answers = await Promise.all(pods.map((pod) => probeServiceInstance(pod.ip, health, cluster.signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
   );
@@ -46,19 +48,19 @@ export async function requireHealthyServiceInstances(
 async function requireRunning(
   cluster: KubernetesClients,
   instances: ServiceInstanceRange,
+  pods: readonly InstancePod[],
   withEvents: boolean,
 ): Promise<readonly InstancePod[]> {
-  const { service, generation } = instances;
-  const pods = (await listInstancePods(cluster, service, generation)).filter(({ isLeaving }) => !isLeaving);
-  const wanted = instanceNumbers(instances);
-  const here = pods.filter(({ number }) => wanted.includes(number));
+  const { service } = instances;
+  const wanted = new Set(instanceNumbers(instances));
+  const here = pods.filter(({ number, isLeaving }) => wanted.has(number) && !isLeaving);
   await failIfUnrecoverable(cluster, service, here);
-  const missing = wanted.length - here.filter(({ isUp }) => isUp).length;
+  const missing = wanted.size - here.filter(({ isUp }) => isUp).length;
   if (missing === 0) return here;
   const [first] = here.filter(({ isUp }) => !isUp);
   const why = first && (withEvents ? await whyDown(cluster, first) : whyPodIsNotReady(first.status, []));
   const because = first ? `${service}@${first.number}: ${why}` : 'not created yet';
-  throw new NotYet(`waiting for ${missing} of ${wanted.length} instances to run: ${because}`, DELAY_MS);
+  throw new NotYet(`waiting for ${missing} of ${wanted.size} instances to run: ${because}`, DELAY_MS);
 }
 
 const whyDown = ({ core }: KubernetesClients, { uid, status }: InstancePod): Promise<string> =>

@@ -8,18 +8,18 @@ import {
   OPERATION_ANNOTATION,
   statefulSetName,
 } from '../../domain/services/kubernetes/objects.ts';
-import { UNROUTED_ANNOTATION, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
+import { UNROUTED_ANNOTATION } from '../cloud/kubernetes/pods.ts';
 import { describeDifferences } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { requireRoutingNotFrozen, requireSafeToDeregister } from './guards.ts';
-import { remainingReplicas, listPodsToRemove, deregisterAndDrain } from './scale-down.ts';
+import { remainingReplicas, listPodsToRemove, podsToRemove, deregisterAndDrain } from './scale-down.ts';
 import { outdatedRouters, type ServiceRouting } from './routing.ts';
+import { listInstancePods, setPodsDeregistered, type InstancePod } from './instance-pods.ts';
 import {
   patchStatefulSet,
   connectKubernetesClients,
   SCALED_UP_ANNOTATION,
-  listInstancePods,
   creatorOperationId,
   batchAnnotationKey,
   readStatefulSet,
@@ -27,10 +27,10 @@ import {
   SCALED_DOWN_ANNOTATION,
   DEREGISTERING_ANNOTATION,
   type KubernetesClients,
-  type InstancePod,
   type ServiceStatefulSet,
 } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
+import { retryCheckOnPodChanges } from './watch-changes.ts';
 
 type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
@@ -196,7 +196,7 @@ export function serviceDeregistrationHandler(
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       const pods = set ? await listPodsToRemove(cluster, set, plan) : [];
       const others = pods.filter(({ isWithdrawn, isLeaving }) => !isWithdrawn && !isLeaving);
-      await Promise.all(others.map((pod) => setPodDeregistered(cluster, pod, owner.operation)));
+      await setPodsDeregistered(cluster, others, owner.operation);
       return ref;
     },
 
@@ -240,7 +240,11 @@ async function reregisterPods(
   const withdrawn = pods.filter(({ isWithdrawn, isLeaving }) => isWithdrawn && !isLeaving);
   // While routers keep the last known routes (frozen routing), they drop no instances, so do not wait for that.
   const isRouted = ({ number }: InstancePod) => frozenSince === undefined && hosts.has(number);
-  await Promise.all(withdrawn.map((pod) => isRouted(pod) || setPodDeregistered(cluster, pod, null)));
+  await setPodsDeregistered(
+    cluster,
+    withdrawn.filter((pod) => !isRouted(pod)),
+    null,
+  );
   const late = withdrawn.filter(isRouted).map(({ number }) => `${plan.service}@${number}`);
   return late.length > 0
     ? `waiting for HAProxy routers to drop ${late.join(', ')} before registering them again`
@@ -303,14 +307,15 @@ export function serviceScaleDownHandler(
     async complete(ref, plan, { signal }) {
       const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
-      const open = set
-        ? (await listPodsToRemove(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving)
-        : [];
-      if (open.length > 0)
-        throw new NotYet(
-          `waiting until ${open.map(({ name }) => name).join(', ')} start terminating`,
-          pollMs,
-        );
+      if (!set) return ref;
+      await retryCheckOnPodChanges(access, plan, (pods) => {
+        const open = podsToRemove(pods, set, plan).filter(({ isLeaving }) => !isLeaving);
+        if (open.length > 0)
+          throw new NotYet(
+            `waiting until ${open.map(({ name }) => name).join(', ')} start terminating`,
+            pollMs,
+          );
+      });
       return ref;
     },
 

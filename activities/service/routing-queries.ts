@@ -10,8 +10,9 @@ import { checkDrainProgress } from './draining.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
 import { outdatedRouters, registeredAddressMatchesPodIp, type ServiceRouting } from './routing.ts';
 import { readEffectiveRouting } from './current-routing.ts';
-import { retryCheckOnServiceChanges } from './watch-changes.ts';
-import { connectKubernetesClients, listInstancePods } from './stateful-sets.ts';
+import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
+import { listInstancePods, type InstancePod } from './instance-pods.ts';
+import { connectKubernetesClients } from './stateful-sets.ts';
 
 const DELAY_MS = 1_000;
 
@@ -42,18 +43,22 @@ interface ConnectionDrainResult {
 /** Activities that wait for instances to register in discovery and for routers to load the changes. */
 export const serviceRoutingQueries = (access: ServicesAccess) => {
   const cluster = () => connectKubernetesClients(access.kubernetes, Context.current().cancellationSignal);
+  /** Waits until `because` and `confirm` give no reason to wait. `confirm` is costly, so it runs only once routers are current. */
   const routed = (
     service: string,
-    because: (routing: ServiceRouting) => string | undefined | Promise<string | undefined>,
+    because: (routing: ServiceRouting) => string | undefined,
+    confirm?: (routing: ServiceRouting) => Promise<string | undefined>,
   ): Promise<RouterWaitResult> =>
-    retryCheckOnServiceChanges(access, async () => {
+    retryCheckOnRoutingChanges(access, async () => {
       const routing = await readEffectiveRouting(access, service);
       const { revision, frozenSince } = routing;
       if (frozenSince !== undefined) return { revision, frozenSince };
-      const open = await because(routing);
+      const open = because(routing);
       if (open !== undefined) throw new NotYet(open, DELAY_MS);
       const late = outdatedRouters(routing);
       if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
+      const unconfirmed = await confirm?.(routing);
+      if (unconfirmed !== undefined) throw new NotYet(unconfirmed, DELAY_MS);
       return { revision };
     });
   const requireRegistered = async (service: string, isRouted: boolean): Promise<void> => {
@@ -102,16 +107,28 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
         ...instances
       }: ServiceInstanceRange & { readonly atLeast: number }): Promise<RegistrationWaitResult> => {
         const { service } = instances;
-        const result = await routed(service, async ({ hosts, unreached }) => {
-          const pods = await listInstancePods(cluster(), service);
-          const own = pods
-            .filter(({ number, ip }) => registeredAddressMatchesPodIp(ip, hosts.get(number)))
-            .map(({ number }) => number);
-          const registered = instanceNumbers(instances).filter((number) => own.includes(number)).length;
-          if (registered >= atLeast) return unreached;
-          return `waiting until ${atLeast} of ${formatServiceInstanceRange(service, instances)} are registered (currently ${registered})`;
-        });
-        const { generations } = await describeService(access, service, Context.current().cancellationSignal);
+        const numbers = instanceNumbers(instances);
+        const tooFew = (registered: readonly number[]): string | undefined =>
+          registered.length < atLeast
+            ? `waiting until ${atLeast} of ${formatServiceInstanceRange(service, instances)} are registered (currently ${registered.length})`
+            : undefined;
+        let pods: readonly InstancePod[] | undefined;
+        const result = await routed(
+          service,
+          ({ hosts, unreached }) => tooFew(numbers.filter((number) => hosts.has(number))) ?? unreached,
+          async ({ hosts }) => {
+            pods = await listInstancePods(cluster(), service);
+            const own = pods.filter(({ number, ip }) => registeredAddressMatchesPodIp(ip, hosts.get(number)));
+            const ownNumbers = new Set(own.map(({ number }) => number));
+            return tooFew(numbers.filter((number) => ownNumbers.has(number)));
+          },
+        );
+        const { generations } = await describeService(
+          access,
+          service,
+          Context.current().cancellationSignal,
+          pods,
+        );
         return { ...result, generations };
       },
     ),
@@ -158,7 +175,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     'service.drained': asActivity(
       'drain connections',
       ({ service, going, drainSeconds }: ConnectionDrainInput): Promise<ConnectionDrainResult> =>
-        retryCheckOnServiceChanges(access, async () => {
+        retryCheckOnRoutingChanges(access, async () => {
           const routing = await readEffectiveRouting(access, service);
           const { frozenSince } = routing;
           if (frozenSince !== undefined) return { cut: [], frozenSince };

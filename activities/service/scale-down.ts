@@ -1,14 +1,14 @@
 import { NotYet } from '../../domain/errors.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { UNROUTED_ANNOTATION, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
+import { UNROUTED_ANNOTATION } from '../cloud/kubernetes/pods.ts';
 import type { ServicesAccess } from './access.ts';
 import { checkDrainProgress } from './draining.ts';
 import { requireSafeToDeregister } from './guards.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { readEffectiveRouting } from './current-routing.ts';
+import { listInstancePods, setPodsDeregistered, type InstancePod } from './instance-pods.ts';
 import {
   patchStatefulSet,
-  listInstancePods,
   creatorOperationId,
   type KubernetesClients,
   type ServiceStatefulSet,
@@ -27,15 +27,20 @@ export const remainingReplicas = (
   leaving: Pick<ServiceInstanceRange, 'first'>,
 ): number => leaving.first - first;
 
-/** Lists the pods from number `leaving.first` on. If the whole generation is removed, lists all its pods. */
-export async function listPodsToRemove(
+/** Selects a generation's pods from number `leaving.first` on. If the whole generation is removed, selects them all. */
+export const podsToRemove = (
+  pods: readonly InstancePod[],
+  set: Pick<ServiceStatefulSet, 'first'>,
+  leaving: ServiceInstanceRange,
+): readonly InstancePod[] =>
+  remainingReplicas(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);
+
+export const listPodsToRemove = async (
   cluster: KubernetesClients,
   set: Pick<ServiceStatefulSet, 'first'>,
   leaving: ServiceInstanceRange,
-) {
-  const pods = await listInstancePods(cluster, leaving.service, leaving.generation);
-  return remainingReplicas(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);
-}
+): Promise<readonly InstancePod[]> =>
+  podsToRemove(await listInstancePods(cluster, leaving.service, leaving.generation), set, leaving);
 
 /**
  * Takes the instances to remove one stage further: deregistered, then dropped by all routers, then drained of
@@ -65,7 +70,7 @@ export async function deregisterAndDrain(
   }
   const registrable = (await listPodsToRemove(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
   if (remainingReplicas(set, plan) > 0 && registrable.length > 0) requireSafe();
-  for (const pod of registrable) await setPodDeregistered(cluster, pod, operation);
+  await setPodsDeregistered(cluster, registrable, operation);
   // Check again later, in case an instance registered while it was being deregistered.
   if (registrable.length > 0) throw new NotYet(`deregistering ${set.name}`, pollMs);
   if (set.replicas <= remainingReplicas(set, plan)) return;

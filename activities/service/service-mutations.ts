@@ -12,7 +12,7 @@ import { requireHealthyServiceInstances, type ServiceInstanceRange } from './ins
 import { deleteServiceEtcdUserAndKeys, writeOrDeleteServiceDefinition } from './definitions.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { remainingReplicas } from './scale-down.ts';
-import { retryCheckOnServiceChanges } from './watch-changes.ts';
+import { retryCheckOnPodChanges } from './watch-changes.ts';
 import {
   patchStatefulSet,
   connectKubernetesClients,
@@ -38,9 +38,9 @@ export const serviceMutations = (access: ServicesAccess) => {
           );
         const replicas = remainingReplicas(set, { first }) + count;
         if (set.replicas < replicas) await patchStatefulSet(cluster(), set.name, { replicas });
-        const { cancellationSignal } = Context.current();
-        await retryCheckOnServiceChanges(access, (isLast) =>
-          requireHealthyServiceInstances(cluster(), instances, health, cancellationSignal, isLast),
+        const api = cluster();
+        await retryCheckOnPodChanges(access, instances, (pods, isLast) =>
+          requireHealthyServiceInstances(api, instances, pods, health, isLast),
         );
       },
     ),

@@ -13,11 +13,12 @@ import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
 import { probeServiceInstance } from './probe-instance.ts';
-import { retryCheckOnServiceChanges } from './watch-changes.ts';
+import { retryCheckOnPodChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { registeredAddressMatchesPodIp } from './routing.ts';
-import { connectKubernetesClients, listInstancePods } from './stateful-sets.ts';
+import { listInstancePods, type InstancePod } from './instance-pods.ts';
+import { connectKubernetesClients } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { metricGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
@@ -101,8 +102,7 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
     'service.stopped': asActivity(
       'wait for instances to terminate',
       async ({ service, generation, first }: ServiceInstanceRange) => {
-        await retryCheckOnServiceChanges(access, async () => {
-          const all = await listInstancePods(cluster(), service, generation);
+        await retryCheckOnPodChanges(access, { service, generation }, (all) => {
           const pods = all.filter(({ number }) => number >= first);
           if (pods.length > 0)
             throw new NotYet(
@@ -121,8 +121,8 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
         health,
         ...instances
       }: ServiceInstanceRange & { readonly until: string; readonly health: HealthCheck }) => {
-        await retryCheckOnServiceChanges(access, async () => {
-          await requireSteady(access, instances, health, signalOf());
+        await retryCheckOnPodChanges(access, instances, async (pods) => {
+          await requireSteady(access, instances, pods, health, signalOf());
           const leftMs = Date.parse(until) - temporalNow();
           if (leftMs > 0)
             throw new NotYet(
@@ -138,14 +138,12 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
 async function requireSteady(
   access: ServicesAccess,
   instances: ServiceInstanceRange,
+  pods: readonly InstancePod[],
   health: HealthCheck,
   signal: AbortSignal,
 ): Promise<void> {
-  const { service, generation } = instances;
-  const [pods, routing] = await Promise.all([
-    listInstancePods(connectKubernetesClients(access.kubernetes, signal), service, generation),
-    readEffectiveRouting(access, service),
-  ]);
+  const { service } = instances;
+  const routing = await readEffectiveRouting(access, service);
   const answers = await Promise.all(pods.map(({ ip }) => probeServiceInstance(ip, health, signal)));
   const unregistered = instanceNumbers(instances).filter((number) => !routing.hosts.has(number));
   const unhealthy = pods.flatMap(({ number }, at) =>

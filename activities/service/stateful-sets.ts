@@ -1,9 +1,5 @@
-import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
-import {
-  INSTANCE_NUMBER_LABEL,
-  SERVICE_LABEL,
-  DEREGISTERED_ANNOTATION,
-} from '../../domain/discovery/values.ts';
+import type { V1StatefulSet } from '@kubernetes/client-node';
+import { SERVICE_LABEL, DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import {
   GENERATION_LABEL,
   SERVICES_NAMESPACE,
@@ -11,10 +7,9 @@ import {
   statefulSetName,
   VERSION_LABEL,
 } from '../../domain/services/kubernetes/objects.ts';
-import { IMAGE_PULL_FAILURES, type PodStatusView } from '../../domain/failures/pod.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import type { PodName } from '../cloud/kubernetes/pods.ts';
+import type { ApiServerConnection } from './instance-pods.ts';
 
 /** The StatefulSet of one generation of a service. */
 export interface ServiceStatefulSet {
@@ -69,9 +64,11 @@ export interface StatefulSetPatch {
   readonly withdrawn?: string | null;
 }
 
-export type KubernetesClients = ReturnType<typeof connectKubernetes>;
-export const connectKubernetesClients = (access: KubernetesAccess, signal: AbortSignal): KubernetesClients =>
-  connectKubernetes(access, signal);
+export type KubernetesClients = ReturnType<typeof connectKubernetes> & ApiServerConnection;
+export const connectKubernetesClients = (
+  access: KubernetesAccess,
+  signal: AbortSignal,
+): KubernetesClients => ({ ...connectKubernetes(access, signal), access, signal });
 
 export async function readStatefulSet(
   cluster: KubernetesClients,
@@ -141,55 +138,4 @@ export async function patchStatefulSet(
     body,
     fieldManager: 'zonewright',
   });
-}
-
-/** The pod of one service instance. */
-export interface InstancePod extends PodName {
-  readonly number: number;
-  readonly generation: number;
-  readonly node: string;
-  readonly ip: string;
-  readonly isLeaving: boolean;
-  readonly isWithdrawn: boolean;
-  /** True if its containers are running and ready. */
-  readonly isUp: boolean;
-  /** True if the kubelet cannot pull its image. */
-  readonly lacksImage: boolean;
-  readonly restarts: number;
-  /** The raw pod status, used to explain why the pod is not ready. */
-  readonly status: PodStatusView;
-}
-
-/** Lists the pods of a service, or of one generation, sorted by instance number. */
-export async function listInstancePods(
-  { core }: KubernetesClients,
-  service: string,
-  generation?: number,
-): Promise<readonly InstancePod[]> {
-  const ofGeneration = generation === undefined ? '' : `,${GENERATION_LABEL}=${generation}`;
-  const labelSelector = `${SERVICE_LABEL}=${service}${ofGeneration}`;
-  const { items } = await core.listNamespacedPod({ namespace: SERVICES_NAMESPACE, labelSelector });
-  return items.map(podOf).toSorted((a, b) => a.number - b.number);
-}
-
-function podOf({ metadata, spec, status }: V1Pod): InstancePod {
-  const labels = metadata?.labels ?? {};
-  const statuses = status?.containerStatuses ?? [];
-  const isUp =
-    status?.conditions?.some((one) => one.type === 'ContainersReady' && one.status === 'True') === true;
-  return {
-    namespace: metadata?.namespace ?? '',
-    name: metadata?.name ?? '',
-    uid: metadata?.uid ?? '',
-    number: Number(labels[INSTANCE_NUMBER_LABEL] ?? metadata?.name?.split('-').at(-1)),
-    generation: Number(labels[GENERATION_LABEL] ?? 0),
-    node: spec?.nodeName ?? '',
-    ip: status?.podIP ?? '',
-    isLeaving: metadata?.deletionTimestamp !== undefined,
-    isWithdrawn: metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
-    isUp,
-    lacksImage: statuses.some(({ state }) => IMAGE_PULL_FAILURES.includes(state?.waiting?.reason ?? '')),
-    restarts: Math.max(0, ...statuses.map(({ restartCount }) => restartCount)),
-    status: status ?? {},
-  };
 }

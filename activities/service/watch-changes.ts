@@ -15,6 +15,12 @@ import { watchKubernetesCollection } from '../cloud/kubernetes/client.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
+import {
+  currentPodsResourceVersion,
+  InstancePodWatch,
+  type InstancePod,
+  type PodSelection,
+} from './instance-pods.ts';
 
 /** How long an unused watch on pods and discovery keys stays open, so that the next activity can reuse it. */
 const IDLE_MS = 3_000;
@@ -70,13 +76,16 @@ interface SharedWatch {
 }
 const watches = new Map<string, SharedWatch>();
 
-/** Runs `run` with a shared watch on service pods and discovery keys, which stays open briefly afterwards. */
-export async function withServiceChangeEvents<T>(
+type Watched = 'discovery' | 'discovery and pods';
+
+/** Runs `run` with a shared watch, which stays open briefly afterwards. */
+async function withChangeEvents<T>(
   access: ServicesAccess,
+  watched: Watched,
   run: (changes: ChangeCounter) => Promise<T>,
 ): Promise<T> {
-  const name = JSON.stringify([access.kubernetes, access.discovery]);
-  const one = watches.get(name) ?? listen(access);
+  const name = JSON.stringify([access.kubernetes, access.discovery, watched]);
+  const one = watches.get(name) ?? listen(access, watched);
   watches.set(name, one);
   one.users += 1;
   clearTimeout(one.end);
@@ -92,13 +101,21 @@ export async function withServiceChangeEvents<T>(
   }
 }
 
-function listen({ kubernetes, discovery }: ServicesAccess): SharedWatch {
+function listen({ kubernetes, discovery }: ServicesAccess, watched: Watched): SharedWatch {
   const changes = new ChangeCounter();
   const stopping = new AbortController();
   const { signal } = stopping;
-  void restartWatchUntilAborted(signal, () =>
-    watchKubernetesCollection(kubernetes, INSTANCES, signal, changes.note),
-  );
+  if (watched === 'discovery and pods')
+    void restartWatchUntilAborted(signal, async () => {
+      // Without a resource version, the watch would begin by sending every service pod of the zone.
+      const from = await currentPodsResourceVersion({ access: kubernetes, signal });
+      await watchKubernetesCollection(
+        kubernetes,
+        `${INSTANCES}&resourceVersion=${from}`,
+        signal,
+        changes.note,
+      );
+    });
   void restartWatchUntilAborted(signal, () => watchKeys(discovery, signal, changes.note));
   return { changes, stopping, users: 0 };
 }
@@ -159,38 +176,63 @@ export const retryCheckOnServiceChanges = <T>(
   access: ServicesAccess,
   check: (isLast: boolean) => Promise<T>,
 ): Promise<T> =>
-  withServiceChangeEvents(access, async (changes) => {
-    const { cancellationSignal: signal, info } = Context.current();
-    const end = temporalNow() + (access.attemptMs ?? ATTEMPT_MS);
-    const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - DEADLINE_MARGIN_MS;
-    for (let backoffMs = MIN_PAUSE_MS; ; backoffMs *= 2) {
-      const { count } = changes;
-      const began = temporalNow();
-      const isLast = began >= Math.min(end, last);
-      let longest: number;
-      try {
-        return await check(isLast);
-      } catch (error) {
-        if (!(error instanceof NotYet) || temporalNow() >= last + (isLast ? 0 : DEADLINE_MARGIN_MS / 2))
-          throw error;
-        if (isLast) throw new NotYet(error.message, MIN_PAUSE_MS, error.details);
-        longest = error.nextDelayMs;
-      }
-      const within = (ms: number) => Math.max(0, Math.min(ms, longest, Math.min(end, last) - temporalNow()));
-      await sleep(within(Math.max(MIN_PAUSE_MS, temporalNow() - began)), undefined, { signal });
-      await changes.after(count, within(backoffMs), signal);
-      if (changes.count !== count) backoffMs = MIN_PAUSE_MS;
-    }
-  });
+  withChangeEvents(access, 'discovery and pods', (changes) => retryCheck(access, changes, check));
 
-/** Wraps a handler so its methods wait with `retryCheckOnServiceChanges`. They must be safe to repeat after throwing `NotYet`. */
+/** Like {@link retryCheckOnServiceChanges}, for a check that waits only for registrations and routers. */
+export const retryCheckOnRoutingChanges = <T>(access: ServicesAccess, check: () => Promise<T>): Promise<T> =>
+  withChangeEvents(access, 'discovery', (changes) => retryCheck(access, changes, check));
+
+/** Like {@link retryCheckOnServiceChanges}, for a check of the selected pods. They are listed once and then watched. */
+export async function retryCheckOnPodChanges<T>(
+  access: ServicesAccess,
+  selection: PodSelection,
+  check: (pods: readonly InstancePod[], isLast: boolean) => T | Promise<T>,
+): Promise<T> {
+  const changes = new ChangeCounter();
+  const done = new AbortController();
+  const signal = AbortSignal.any([Context.current().cancellationSignal, done.signal]);
+  const watch = new InstancePodWatch({ access: access.kubernetes, signal }, selection, changes.note);
+  try {
+    return await retryCheck(access, changes, async (isLast) => check(await watch.read(), isLast));
+  } finally {
+    done.abort();
+  }
+}
+
+async function retryCheck<T>(
+  access: ServicesAccess,
+  changes: ChangeCounter,
+  check: (isLast: boolean) => Promise<T>,
+): Promise<T> {
+  const { cancellationSignal: signal, info } = Context.current();
+  const end = temporalNow() + (access.attemptMs ?? ATTEMPT_MS);
+  const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - DEADLINE_MARGIN_MS;
+  for (let backoffMs = MIN_PAUSE_MS; ; backoffMs *= 2) {
+    const { count } = changes;
+    const began = temporalNow();
+    const isLast = began >= Math.min(end, last);
+    let longest: number;
+    try {
+      return await check(isLast);
+    } catch (error) {
+      if (!(error instanceof NotYet) || temporalNow() >= last + (isLast ? 0 : DEADLINE_MARGIN_MS / 2))
+        throw error;
+      if (isLast) throw new NotYet(error.message, MIN_PAUSE_MS, error.details);
+      longest = error.nextDelayMs;
+    }
+    const within = (ms: number) => Math.max(0, Math.min(ms, longest, Math.min(end, last) - temporalNow()));
+    await sleep(within(Math.max(MIN_PAUSE_MS, temporalNow() - began)), undefined, { signal });
+    await changes.after(count, within(backoffMs), signal);
+    if (changes.count !== count) backoffMs = MIN_PAUSE_MS;
+  }
+}
+
+/** Wraps a handler so that `create` and `remove` wait within an attempt. They must be safe to repeat after throwing `NotYet`. */
 export const withRetryOnServiceChanges = <Plan, Ref>(
   access: ServicesAccess,
   handler: ResourceHandler<Plan, Ref>,
 ): ResourceHandler<Plan, Ref> => ({
   ...handler,
-  create: (...args) => retryCheckOnServiceChanges(access, () => handler.create(...args)),
-  complete: (ref, ...args) =>
-    retryCheckOnServiceChanges(access, async () => (await handler.complete?.(ref, ...args)) ?? ref),
+  create: (...args) => retryCheckOnRoutingChanges(access, () => handler.create(...args)),
   remove: (...args) => retryCheckOnServiceChanges(access, () => handler.remove(...args)),
 });

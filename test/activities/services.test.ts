@@ -1,10 +1,15 @@
+import { MockActivityEnvironment } from '@temporalio/testing';
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { after, before, suite, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectToRespondingEtcdVoters } from '../../activities/cloud/etcd/client.ts';
-import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { sendApiServerGetRequest } from '../../activities/cloud/kubernetes/client.ts';
 import { syncHostPortIngressIps } from '../../activities/cloud/kubernetes/worker-ports.ts';
+import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
 import { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
 import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import {
@@ -14,7 +19,12 @@ import {
 } from '../../activities/service/rollout-handlers.ts';
 import { asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
-import { listInstancePods, readStatefulSet } from '../../activities/service/stateful-sets.ts';
+import {
+  InstancePodWatch,
+  listInstancePods,
+  setPodsDeregistered,
+} from '../../activities/service/instance-pods.ts';
+import { connectKubernetesClients, readStatefulSet } from '../../activities/service/stateful-sets.ts';
 import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import { INSTANCE_NUMBER_LABEL, DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -26,6 +36,7 @@ import {
 } from '../../domain/services/kubernetes/objects.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { eventually } from '../agents/router-fixture.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
@@ -56,7 +67,7 @@ suite('services on a real API server and etcd', () => {
   });
   after(() => plane.stop());
 
-  const api = () => connectKubernetes(plane.access.kubernetes, signal);
+  const api = () => connectKubernetesClients(plane.access.kubernetes, signal);
   /** Makes each attempt poll only once. */
   const singlePoll = () => ({ ...plane.access, attemptMs: 0 });
   const queries = () => asReadOnlyActivities(serviceQueries(singlePoll()));
@@ -75,7 +86,7 @@ suite('services on a real API server and etcd', () => {
     handlerRunner('service-generation', serviceGenerationHandler(plane.access, SETTINGS));
   const withdrawals = () =>
     handlerRunner('service-withdrawal', serviceDeregistrationHandler(plane.access, SETTINGS));
-  const shrinks = () => handlerRunner('service-shrink', serviceScaleDownHandler(plane.access, SETTINGS));
+  const shrinks = () => handlerRunner('service-shrink', serviceScaleDownHandler(singlePoll(), SETTINGS));
 
   /** Writes what the projector and a router would write. */
   async function route(
@@ -162,6 +173,77 @@ suite('services on a real API server and etcd', () => {
   };
   const isWithdrawn = async (service: string, generation: number) =>
     (await listInstancePods(api(), service, generation)).map((pod) => pod.isWithdrawn);
+
+  /** How many times the API server has listed pods. */
+  async function podLists(): Promise<number> {
+    const { body } = await sendApiServerGetRequest(plane.access.kubernetes, '/metrics', signal);
+    const counters = body.matchAll(/^apiserver_request_total\{.*resource="pods".*verb="LIST".* (\d+)$/gm);
+    return [...counters].reduce((sum, [, count]) => sum + Number(count), 0);
+  }
+
+  test('lists the pods once while it waits, however often they change', async () => {
+    const numbers = [1, 2, 3, 4];
+    await createPods('many', 1, numbers);
+    const listsBefore = await podLists();
+    const instances = { service: 'many', generation: 1, first: 1, count: 4 };
+    const activity = new MockActivityEnvironment({
+      scheduledTimestampMs: Date.now(),
+      scheduleToCloseTimeoutMs: 60_000,
+    });
+    const stopped = activity.run(
+      serviceQueries({ ...plane.access, attemptMs: 30_000 })['service.stopped'],
+      instances,
+    );
+    for (const number of numbers) {
+      assert.equal(await Promise.race([stopped, sleep(50, 'waiting')]), 'waiting');
+      const name = `many-g1-${number}`;
+      await api().core.deleteNamespacedPod({ name, namespace: SERVICES_NAMESPACE, gracePeriodSeconds: 0 });
+    }
+    await stopped;
+    assert.equal((await podLists()) - listsBefore, 1);
+  });
+
+  test('sees the changes of pods that happen after a watch has lost its connection', async (t) => {
+    const sockets: Socket[] = [];
+    const proxy = createServer((client) => {
+      const server = connect(Number(new URL(plane.access.kubernetes.server).port), '127.0.0.1');
+      sockets.push(...[client, server].map((socket) => socket.on('error', () => {})));
+      client.pipe(server).pipe(client);
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    const disconnect = () => sockets.forEach((socket) => socket.destroy());
+    t.after(() => {
+      proxy.close();
+      disconnect();
+    });
+    const access = {
+      ...plane.access.kubernetes,
+      server: `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    };
+    const watch = new InstancePodWatch({ access, signal: t.signal }, { service: 'cut' }, () => {});
+    const sees = (count: number) =>
+      eventually(async () => (await watch.read().catch(() => undefined))?.length === count, `${count} pods`);
+    await sees(0);
+    await createPods('cut', 1, [1]);
+    await sees(1);
+    disconnect();
+    await createPods('cut', 1, [2]);
+    await sees(2);
+  });
+
+  test('deregisters no pod without the zone lock, skips a deleted pod, and spares a newer one of the same name', async () => {
+    await createPods('marked', 1, [1, 2]);
+    const pods = await listInstancePods(api(), 'marked');
+    const deregister = () => setPodsDeregistered(api(), pods, 'roll');
+    const fenced = () => Promise.reject(new Error('lost its lock'));
+    await assert.rejects(withMutationGuard(fenced, deregister), /lost its lock/);
+    assert.deepEqual(await isWithdrawn('marked', 1), [false, false]);
+    await deletePods('marked', 1);
+    await deregister();
+    await createPods('marked', 1, [1]);
+    await assert.rejects(deregister(), /uid/i);
+    assert.deepEqual(await isWithdrawn('marked', 1), [false]);
+  });
 
   test("creates a generation once, never shrinks it when growing, and leaves another operation's alone", async () => {
     const input = { owner: uniqueOwner('services/a/g1'), plan: planOf('a', 1, 1) };
