@@ -43,7 +43,7 @@ export async function runRoutingTableController({
   await runEtcdSessions({ name: 'projector', open, signal }, async (session) => {
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, INPUT_PREFIXES, trigger.fire);
-    await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+    await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS, isPaced: true }, () =>
       projectOnce(session.client, state),
     );
   });

@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+
 /** Wakes a reconcile loop. Any number of calls during a run cause exactly one more run. */
 export class ReconcileTrigger {
   #isTriggered = false;
@@ -28,7 +30,12 @@ export interface ReconcileLoopOptions {
   readonly signal: AbortSignal;
   /** Resync interval: the loop runs at least this often, to catch missed events. */
   readonly everyMs: number;
+  /** Rests after each run for twice its duration, so that a stream of changes is handled in batches. */
+  readonly isPaced?: boolean;
 }
+
+/** The longest rest of a paced loop, and so the longest that pacing delays a change. */
+const MAX_REST_MS = 200;
 
 /**
  * Calls `round` repeatedly until the signal is aborted, then throws the abort reason.
@@ -36,13 +43,15 @@ export interface ReconcileLoopOptions {
  * @param round may return when the next run is due, in milliseconds since the epoch
  */
 export async function runReconcileLoop(
-  { trigger, signal, everyMs }: ReconcileLoopOptions,
+  { trigger, signal, everyMs, isPaced = false }: ReconcileLoopOptions,
   round: () => Promise<number | undefined>,
 ): Promise<never> {
   signal.addEventListener('abort', trigger.fire, { once: true });
   for (;;) {
     signal.throwIfAborted();
+    const began = performance.now();
     const due = await round();
+    if (isPaced) await sleep(Math.min(MAX_REST_MS, 2 * (performance.now() - began)));
     const delayMs = due === undefined ? everyMs : Math.max(0, due - Date.now());
     await trigger.wait(Math.min(everyMs, delayMs));
   }

@@ -49,6 +49,8 @@ export class ApiServerError extends Error {
  */
 export class KubernetesApi {
   readonly #kubeconfig: string;
+  /** The kubeconfig as last read. Parsing YAML takes longer than sending a request. */
+  #parsed: { readonly text: string; readonly config: z.output<typeof kubeconfigSchema> } | undefined;
   #pool: { readonly agent: Agent; readonly identity: string } | undefined;
 
   constructor(kubeconfig: string) {
@@ -93,7 +95,9 @@ export class KubernetesApi {
 
   /** Reads the API server's URL and the client credentials. Runs for each request, so renewal needs no restart. */
   #identity(): { readonly server: string; readonly credentials: Credentials } {
-    const { clusters, users } = kubeconfigSchema.parse(parse(readFileSync(this.#kubeconfig, 'utf8')));
+    const text = readFileSync(this.#kubeconfig, 'utf8');
+    if (this.#parsed?.text !== text) this.#parsed = { text, config: kubeconfigSchema.parse(parse(text)) };
+    const { clusters, users } = this.#parsed.config;
     const { server, 'certificate-authority': authority } = clusters[0]!.cluster;
     const { 'client-certificate': certificate, 'client-key': key } = users[0]!.user;
     const read = (path: string) => readFileSync(path, 'utf8');

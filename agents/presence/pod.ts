@@ -46,12 +46,14 @@ export function podRegistrationOf(pod: Pod): PodRegistration | string {
   return { service, number: Number(number), address: `${pod.status.podIP}:${port.containerPort}` };
 }
 
-/** Returns the patch that makes a pod's readiness gate show whether it is serving; undefined if it already does. */
+/** Returns the patch that makes a pod's readiness gate show whether it is serving; undefined if none is needed. */
 export function readinessGatePatch(pod: Pod, now: Date): object | undefined {
   const wanted = isServing(pod) ? 'True' : 'False';
   const actual = podConditionStatus(pod, SERVING_READINESS_GATE);
   if (actual === wanted || (actual === undefined && wanted === 'False')) return undefined;
   const withdrawn = pod.metadata.annotations[DEREGISTERED_ANNOTATION] !== undefined;
+  // Disruption budgets ignore a terminating pod, and a roll has drained this one.
+  if (withdrawn && pod.metadata.deletionTimestamp !== undefined) return undefined;
   const reason = wanted === 'True' ? 'Announced' : withdrawn ? 'Withdrawn' : 'NotReady';
   const condition = {
     type: SERVING_READINESS_GATE,

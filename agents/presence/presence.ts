@@ -48,12 +48,17 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
   const { signal, api, node, files } = options;
   const trigger = new ReconcileTrigger();
   const pods = new NodePods(api, node);
-  const gates = new ReadinessGates(api, signal, () => pods.onChange());
+  const gates = new ReadinessGates(api, signal);
   const units = new SystemdServiceRunner(files, node, () => pods.onChange());
+  // Each pass covers all pods, so the events that arrive together share one.
+  let pass: NodeJS.Immediate | undefined;
   pods.onChange = () => {
-    gates.reconcile(pods.all());
-    units.reconcile(pods.all());
-    trigger.fire();
+    pass ??= setImmediate(() => {
+      pass = undefined;
+      gates.reconcile(pods.all());
+      units.reconcile(pods.all());
+      trigger.fire();
+    });
   };
   await Promise.all([
     pods.follow(signal),
@@ -61,7 +66,7 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
       const lease = await grantAndKeepAliveEtcdLease(session, DISCOVERY_LEASE_TTL_SECONDS);
       const keys = new RegistrationKeys(options, session, lease);
       try {
-        await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+        await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS, isPaced: true }, () =>
           keys.round(pods),
         );
       } finally {

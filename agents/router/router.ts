@@ -59,7 +59,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     const router = new Router(options, configuration, drained, session, lease);
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, prefixesOf(options), trigger.fire);
-    await runReconcileLoop({ trigger, signal: session.signal, everyMs }, () => router.round());
+    await runReconcileLoop({ trigger, signal: session.signal, everyMs, isPaced: true }, () => router.round());
   });
 }
 

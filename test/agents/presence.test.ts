@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { ReconcileTrigger, runReconcileLoop } from '../../agents/discovery/reconcile-loop.ts';
+import { ApiServerError } from '../../agents/host/kubernetes.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
+import { ReadinessGates } from '../../agents/presence/gates.ts';
 import { podRegistrationOf, readinessGatePatch, isServing } from '../../agents/presence/pod.ts';
 import { DrainTracker } from '../../agents/router/drain-tracker.ts';
 import { parseHaproxyProcesses, type RouterProcess } from '../../agents/router/haproxy-process.ts';
@@ -15,6 +19,7 @@ interface PodOptions {
   readonly ip?: string;
   readonly name?: string;
   readonly owner?: string;
+  readonly uid?: string;
 }
 const LABELS = { 'zonewright.dev/service': 'web', 'apps.kubernetes.io/pod-index': '7' };
 const podOf = ({
@@ -27,12 +32,13 @@ const podOf = ({
   ip = '10.64.0.5',
   name = 'web-g2-7',
   owner = 'web-g2',
+  uid = 'u',
 }: PodOptions = {}): Pod =>
   podSchema.parse({
     metadata: {
       namespace: 'default',
       name,
-      uid: 'u',
+      uid,
       resourceVersion: '1',
       labels: labels ?? LABELS,
       ownerReferences: owner === '' ? [] : [{ kind: 'StatefulSet', name: owner, controller: true }],
@@ -48,6 +54,65 @@ const podOf = ({
       ],
     },
   });
+
+suite('patching readiness gates', () => {
+  const named = (name: string, options: PodOptions = {}): Pod => podOf({ name, uid: name, ...options });
+  /** Returns gates whose patches stay pending until the test settles them. */
+  function pendingGates(signal: AbortSignal) {
+    const sent: (PromiseWithResolvers<void> & { readonly pod: string | undefined })[] = [];
+    const patch = (path: string): Promise<void> => {
+      const pending = { ...Promise.withResolvers<void>(), pod: path.split('/').at(-2) };
+      sent.push(pending);
+      return pending.promise;
+    };
+    return {
+      gates: new ReadinessGates({ patch }, signal),
+      sent,
+      names: () => sent.map(({ pod }) => pod).join(''),
+    };
+  }
+
+  test('a pod that waits for its turn is patched only if it still needs it', async (t) => {
+    const { gates, sent, names } = pendingGates(t.signal);
+    const first = ['a', 'b', 'c', 'd'].map((name) => named(name));
+    gates.reconcile([...first, named('e'), named('f'), named('g')]);
+    assert.equal(names(), 'abcd');
+    gates.reconcile([...first, named('f', { ready: 'False' }), named('g')]);
+    for (const { resolve } of sent) resolve();
+    await nextTurn();
+    assert.equal(names(), 'abcdg');
+  });
+
+  test('a failed patch is retried, unless the pod is gone', async (t) => {
+    t.mock.method(console, 'error', () => {});
+    t.mock.timers.enable({ apis: ['setTimeout'] });
+    const { gates, sent, names } = pendingGates(t.signal);
+    gates.reconcile([named('a'), named('b')]);
+    sent[0]?.reject(new ApiServerError('patch', 404, ''));
+    sent[1]?.reject(new ApiServerError('patch', 503, ''));
+    await nextTurn();
+    assert.equal(names(), 'ab');
+    t.mock.timers.tick(1_000);
+    assert.equal(names(), 'abb');
+  });
+});
+
+test('a paced loop rests between runs while changes keep arriving', async () => {
+  const trigger = new ReconcileTrigger();
+  const stopping = new AbortController();
+  const starts: number[] = [];
+  const loop = runReconcileLoop(
+    { trigger, signal: stopping.signal, everyMs: 60_000, isPaced: true },
+    async () => {
+      if (starts.push(performance.now()) === 2) stopping.abort();
+      trigger.fire();
+      return sleep(30, undefined);
+    },
+  );
+  await assert.rejects(loop, { name: 'AbortError' });
+  const [first = 0, second = 0] = starts;
+  assert.ok(second - first >= 80, `the second run began after ${second - first} ms`);
+});
 
 suite('serving state and readiness gate of a pod', () => {
   const cases: readonly (readonly [
@@ -73,6 +138,12 @@ suite('serving state and readiness gate of a pod', () => {
       undefined,
     ],
     ['the gate is opened when a pod is registered again', { gate: 'False' }, true, 'True'],
+    [
+      'a deregistered pod that is being deleted needs no patch',
+      { withdrawn: true, leaving: true, gate: 'True' },
+      false,
+      undefined,
+    ],
     ['the gate is closed when a pod is being deleted', { leaving: true, gate: 'True' }, false, 'False'],
   ];
   for (const [what, options, serving, gate] of cases) {
