@@ -25,7 +25,7 @@ import { waitForApiServer } from './model.ts';
 const NAMES = Object.keys(WORKERS) as WorkerName[];
 const CONTROLLERS = ['statefulset', 'deployment', 'replicaset', 'endpointslice', 'garbage-collector'];
 /** The same API rate limits as on directors. */
-const RATE = ['--kube-api-qps=100', '--kube-api-burst=200'];
+const RATE = ['--kube-api-qps=300', '--kube-api-burst=600'];
 /** Pod address ranges that are local to this machine, each large enough for thousands of instances. */
 type PodRanges = Readonly<Record<WorkerName, `${string}.0.0/16`>>;
 const ON_LOOPBACK: PodRanges = { a: '127.16.0.0/16', b: '127.17.0.0/16' };
@@ -85,7 +85,6 @@ export class HollowZone implements TestZone {
     const controllers = CONTROLLERS.map((name) => `${name}-controller`).join(',');
     await this.run('kube-controller-manager', [...options, ...RATE, `--controllers=${controllers}`]);
     await this.run('kube-scheduler', options);
-    const api = new KubernetesApi(kubeconfig);
     await Promise.all(NAMES.map((name, slot) => this.#join(name, slot)));
     this.#running = Promise.all(
       NAMES.flatMap((name) => [
@@ -93,10 +92,10 @@ export class HollowZone implements TestZone {
           node: nodeOf(name),
           podCidr: this.#podRanges[name],
           access: kubernetes,
-          api,
+          api: new KubernetesApi(kubeconfig),
           signal,
         }),
-        this.#announce(name, api),
+        this.#announce(name, new KubernetesApi(kubeconfig)),
       ]),
     );
   }
