@@ -1,4 +1,6 @@
 /** The layout of `docs/benchmarks.md`: the method of each benchmark, and which of its measurements are published. */
+import { CPU_LABELS } from './benches/hollow-roll-cost.ts';
+import { ROLL_STAGES } from './stages.ts';
 
 /** Each row is a label followed by the keys of its figures. A key is `group/name`, or the name alone. */
 export interface Table {
@@ -130,7 +132,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'hollow-roll': {
     method:
-      'Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms and stops immediately. There is no soak. Both baselines run behind kube-proxy and wait for no router. Argo keeps its old pods for another 30 s, which its time does not include.',
+      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms and stops immediately. There is no soak. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. Both baselines run behind kube-proxy and wait for no router. Argo keeps its old pods for another 30 s, which its time does not include.",
     tables: [
       comparison([5, 20], ROLLOUT_TOOLS),
       list('zonewright', {
@@ -141,8 +143,23 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     ],
   },
   'large-roll': {
-    method: 'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts.',
-    tables: [comparison([500], ROLLOUT_TOOLS.slice(0, 2)), list('zonewright', ROUTED)],
+    method:
+      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until every new instance is routed, so its later phases add to its time. A roll also writes to pods more often, for the readiness gate and the deregistration, so it falls further behind if CPUs are scarce.',
+    tables: [
+      comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
+      list('zonewright', { 'ratio to the Deployment': 'n = 500/ratio to the Deployment', ...ROUTED }),
+      {
+        head: ['phase of the roll', 'time'],
+        rows: [...ROLL_STAGES.map(([name]) => name), 'planning, preparing and committing'].map((name) => [
+          name,
+          `n = 500/${name}`,
+        ]),
+      },
+      columnPerGroup(
+        { zonewright: 'n = 500, zonewright', Deployment: 'n = 500, Deployment' },
+        same('writes to pods', 'lists of pods', ...CPU_LABELS.map((label) => `CPU time: ${label}`)),
+      ),
+    ],
   },
   backup: {
     method:

@@ -5,10 +5,11 @@
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
+import pLimit from 'p-limit';
 import { undefinedIf404 } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import { restartWatchUntilAborted } from '../../activities/service/watch-changes.ts';
-import type { KubernetesApi } from '../../agents/host/kubernetes.ts';
+import { ApiServerError, type KubernetesApi } from '../../agents/host/kubernetes.ts';
 
 /** The delay between binding a pod to the node and its containers becoming ready. */
 export const READY_MS = 500;
@@ -27,7 +28,9 @@ export interface HollowNode {
 export async function runHollowKubelet(options: HollowNode): Promise<void> {
   const { node, api, signal } = options;
   const kubelet = new HollowKubelet(options);
-  const report = (error: unknown) => signal.aborted || console.error(`${node}: ${String(error)}`);
+  const isGone = (error: unknown) => error instanceof ApiServerError && error.status === 404;
+  const report = (error: unknown) =>
+    signal.aborted || isGone(error) || console.error(`${node}: ${String(error)}`);
   await restartWatchUntilAborted(signal, async () => {
     for await (const event of api.watch(`/api/v1/pods?watch=1&fieldSelector=spec.nodeName=${node}`, signal)) {
       const { type, object } = event as { type: string; object: V1Pod };
@@ -44,6 +47,10 @@ class HollowKubelet {
   readonly #options: HollowNode;
   /** By pod uid. */
   readonly #instances = new Map<string, Server>();
+  /** The latest version of each running pod whose status is waiting to be checked, by uid. */
+  readonly #changed = new Map<string, V1Pod>();
+  readonly #deleted = new Set<string>();
+  readonly #statusQueue = pLimit(4);
   #last = 1;
 
   constructor(options: HollowNode) {
@@ -58,9 +65,11 @@ class HollowKubelet {
     const { uid = '', deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata ?? {};
     const server = this.#instances.get(uid);
     if (deletionTimestamp !== undefined) {
+      this.#changed.delete(uid);
       if (server) end(server);
       this.#instances.delete(uid);
-      if (deletionGracePeriodSeconds === 0) return;
+      if (deletionGracePeriodSeconds === 0 || this.#deleted.has(uid)) return;
+      this.#deleted.add(uid);
       const { core } = connectKubernetes(this.#options.access, this.#options.signal);
       const name = pod.metadata?.name ?? '';
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
@@ -70,10 +79,18 @@ class HollowKubelet {
       this.#instances.set(uid, created);
       setTimeout(() => void this.#begin(pod, created).catch(() => undefined), READY_MS);
     } else if (isTrue(pod, 'ContainersReady')) {
-      const gates = pod.spec?.readinessGates ?? [];
-      const isReady = gates.every(({ conditionType }) => isTrue(pod, conditionType));
-      if (isReady !== isTrue(pod, 'Ready')) await this.#setConditions(pod, { Ready: isReady });
+      this.#changed.set(uid, pod);
+      await this.#statusQueue(() => this.#updateReady(uid));
     }
+  }
+
+  /** Like a kubelet's status manager, sends only a pod's latest status. */
+  async #updateReady(uid: string): Promise<void> {
+    const pod = this.#changed.get(uid);
+    if (pod === undefined) return;
+    this.#changed.delete(uid);
+    const isReady = (pod.spec?.readinessGates ?? []).every(({ conditionType }) => isTrue(pod, conditionType));
+    if (isReady !== isTrue(pod, 'Ready')) await this.#setConditions(pod, { Ready: isReady });
   }
 
   async #begin(pod: V1Pod, server: Server): Promise<void> {
