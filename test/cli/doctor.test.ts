@@ -260,9 +260,15 @@ test("under each worker's own role, doctor finds nothing missing and lists the s
       const found = await diagnosis(t, { aws: { roles }, as: workerRoleName(host) }, '--host', host);
       assert.deepEqual(found.shortfalls, [], host);
       const skipped = found.skipped.map(({ check }) => check);
-      for (const check of [`permissions of ${host}`, 'store', 'quotas', 'availability zones'])
-        assert.ok(skipped.includes(check), `${host}: ${check}`);
-      assert.ok(found.checks.every(({ check }) => check !== 'quotas'));
+      assert.ok(skipped.includes(`permissions of ${host}`), host);
+      // Only the aws worker may make these checks, which it needs to plan a hand-written input.
+      for (const check of ['store', 'quotas', 'availability zones'])
+        assert.equal(skipped.includes(check), host !== 'aws', `${host}: ${check}`);
+      assert.equal(
+        found.checks.some(({ check }) => check === 'quotas'),
+        host === 'aws',
+        host,
+      );
     }
   const { code, stdout } = await runAsUser(
     t,
