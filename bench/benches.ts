@@ -3,8 +3,18 @@ import { backup } from './benches/backup.ts';
 import { bake } from './benches/bake.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
 import { limits } from './benches/limits.ts';
+import { load } from './benches/load.ts';
 import { operations } from './benches/operations.ts';
 import { start } from './benches/start.ts';
 import type { Bench } from './bench.ts';
 
-export const BENCHES: readonly Bench[] = [start, operations, bake, hollowRoll, largeRoll, backup, limits];
+export const BENCHES: readonly Bench[] = [
+  start,
+  operations,
+  bake,
+  hollowRoll,
+  largeRoll,
+  backup,
+  limits,
+  load,
+];

@@ -1,6 +1,7 @@
 /** The results of a benchmark: named values, each sampled once or more. */
 
-export type Unit = 's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'resources' | 'per s' | 'times';
+export type Unit =
+  's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'resources' | 'operations' | 'per s' | 'times';
 
 export interface Measurement {
   readonly name: string;
@@ -48,7 +49,7 @@ export function median(values: readonly number[]): number {
 export const measurementKey = ({ group, name }: Pick<Measurement, 'group' | 'name'>): string =>
   group === undefined ? name : `${group}/${name}`;
 
-const COUNTS: readonly Unit[] = ['calls', 'events', 'resources'];
+const COUNTS: readonly Unit[] = ['calls', 'events', 'resources', 'operations'];
 
 /** Formats a count as a whole number, and any other value with its unit and up to three significant digits. */
 export function formatValue(value: number, unit: Unit): string {

@@ -199,6 +199,35 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       }),
     ],
   },
+  load: {
+    method:
+      'Operations queue for the locks of 16 zones. They use the real runtime, lock and record, with one logged mutation in place of their steps. ' +
+      'Temporal is a cluster of two nodes on PostgreSQL, on the same machine. The `workflows`, `aws` and `keeper` workers have two processes each. ' +
+      '32 clients start operations until the wanted number is open; the admission rate is then that of the next 96 (of 50 at the smallest size). ' +
+      'A schedule starts a backup every 5 s, whose delay lasts until its first activity starts. ' +
+      'At the largest size one process of each kind is killed and restarted, and a zone has recovered once it has run two more operations. ' +
+      'An operation is lost if it failed, is missing, or was passed over in its queue. Most are still queued at the end, unless `LOAD_DRAIN=1` is set. `LOAD_SIZES=100,1000` selects the sizes.',
+    tables: [
+      columnPerGroup(
+        { '100 operations': '100', '1,000': '1000', '10,000': '10000' },
+        {
+          'started and queued': 'queued',
+          'CPU time to queue one, whole machine': 'queued, CPU of the machine',
+          'CPU time to queue one, workers only': 'queued, CPU of the workers',
+          'admitted and run': 'admitted',
+          'CPU time to run one, whole machine': 'admitted, CPU of the machine',
+          'CPU time to run one, workers only': 'admitted, CPU of the workers',
+          'peak memory, `workflows` worker': 'memory, workflows',
+          'peak memory, `aws` worker': 'memory, aws',
+          'peak memory, `keeper` worker': 'memory, keeper',
+          ...same('backup delay, median', 'backup delay, longest'),
+          'all zones recovered after the kill': 'recovery',
+          'operations run in the whole pass': 'run',
+          ...same('lost', 'run twice', 'overlapping'),
+        },
+      ),
+    ],
+  },
 };
 
 /** The keys of the figures that the page shows for a benchmark. */
