@@ -38,7 +38,7 @@ import {
   workflowBundleVersion,
 } from './version.ts';
 import { workflowWorkerActivities } from './workflow-activities.ts';
-import { MAX_CACHED_WORKFLOWS } from './workflow-cache.ts';
+import { limitHeapGrowth, MAX_CACHED_WORKFLOWS } from './workflow-cache.ts';
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
@@ -137,6 +137,7 @@ async function optionsOf(
   tracing: WorkerTracing,
 ): Promise<Partial<WorkerOptions>> {
   if (host === 'workflows') {
+    limitHeapGrowth();
     const workerDeploymentOptions = pinnedDeploymentOptions(workflowBundleVersion(bundle));
     return {
       maxCachedWorkflows: MAX_CACHED_WORKFLOWS,
