@@ -6,8 +6,9 @@ COPY package.json package-lock.json .npmrc ./
 RUN npm ci --omit=dev --ignore-scripts
 COPY . .
 ENV NODE_ENV=production ZONEWRIGHT_CACHE=/app/.cache
-RUN node workers/bundle.ts
+RUN install -d -o node -g node /app/.cache
 USER node
+RUN node workers/bundle.ts
 ENTRYPOINT ["node"]
 CMD ["workers/main.ts"]
 

@@ -1,47 +1,126 @@
-# Temporal with PostgreSQL, its UI and the workers of zonewright, split by privilege: only `workers-pki` needs the keys
-# of the CAs. Give it AWS credentials of its own (PKI_AWS_ACCESS_KEY_ID); otherwise every worker can read those keys.
-# Settings come from `.env` (see `.env.example`):  cp .env.example .env && docker compose up
+# zonewright's control plane: Temporal with PostgreSQL and its UI, one container for each worker role, and the zone proxy.
+# Settings come from `.env` and from your context. The manual is docs/compose.md.
 #
-# More workers: docker compose up --scale workers-workflows=3 --scale workers-aws=3
-# The Slack bot as well (docs/slack.md): docker compose --profile slack up
-# Operations, queues and backups for Prometheus (docs/monitoring.md): docker compose --profile monitoring up
+#   cp .env.example .env    # and fill it in
+#   docker compose up --build --detach
+#
 # Only the sandbox, which has its own Temporal server, emulated AWS and workers, with the Temporal UI on port 8081:
 #   docker compose up sandbox-ui
 #   docker compose exec sandbox clients/cli/zonewright zone create examples/zone.yaml
 
 name: zonewright
 
-x-workers: &workers
-  build: &build
-    context: .
-    target: workers
-  image: zonewright-workers
+# Each release has its own tag, so building a new one keeps the image that "workers-previous" needs.
+x-image: &image
+  image: zonewright-workers:0.3.0
+  pull_policy: never
+
+# Each server mounts only its own volume, which "configure" fills with a context, an AWS key and the files that it needs.
+x-server: &server
+  <<: *image
   init: true
   restart: unless-stopped
-  environment: &workers-environment
-    ZONEWRIGHT_HOME: /etc/zonewright
+  environment: &server-environment
+    ZONEWRIGHT_HOME: /config
     ZONEWRIGHT_CONTEXT: compose
     # A Prometheus in the same network can scrape every worker replica with:
     #   dns_sd_configs: [{ names: [workers-workflows, workers-aws, workers-pki, workers-keeper], type: A, port: 9464 }]
     ZONEWRIGHT_METRICS: 0.0.0.0:9464
-    AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID}
-    AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY}
-    AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
-  configs:
-    - source: context
-      target: /etc/zonewright/contexts/compose.yaml
+    AWS_SHARED_CREDENTIALS_FILE: /config/files/aws-credentials
+    # A service without a key must not fall back to the host's instance profile.
+    AWS_EC2_METADATA_DISABLED: ${CONTEXT_NAME:+true}
   depends_on:
-    search-attributes:
+    temporal-namespace:
       condition: service_completed_successfully
   stop_grace_period: 30s
 
-x-worker-health: &worker-health
+# With the short syntax, Docker would create a mistyped path as a folder that belongs to root.
+x-host-path: &host-path
+  type: bind
+  read_only: true
+  bind:
+    create_host_path: false
+
+x-server-health: &server-health
   interval: 30s
   timeout: 10s
   retries: 3
   start_period: 60s
 
 services:
+  # The only service that builds the image, and the only one that sees all secrets.
+  configure:
+    <<: *image
+    build:
+      context: .
+      target: workers
+    command: [workers/compose/configure.ts]
+    user: root
+    network_mode: none
+    environment:
+      CONTEXT_NAME: ${CONTEXT_NAME}
+      TEMPORAL_PORT: ${TEMPORAL_PORT:-7233}
+      ZONE_PROXY_PORT: ${ZONE_PROXY_PORT:-7234}
+      # A variable without a value is passed on from .env.
+      CONTEXT_HOME:
+      ZONE_PROXY_CERTIFICATE_FILE:
+      ZONE_PROXY_KEY_FILE:
+      SLACK_BOT_TOKEN_FILE:
+      SLACK_SIGNING_SECRET_FILE:
+      WORKFLOWS_AWS_ACCESS_KEY_ID:
+      WORKFLOWS_AWS_SECRET_ACCESS_KEY:
+      WORKFLOWS_AWS_SESSION_TOKEN:
+      CLOUD_AWS_ACCESS_KEY_ID:
+      CLOUD_AWS_SECRET_ACCESS_KEY:
+      CLOUD_AWS_SESSION_TOKEN:
+      PKI_AWS_ACCESS_KEY_ID:
+      PKI_AWS_SECRET_ACCESS_KEY:
+      PKI_AWS_SESSION_TOKEN:
+      KEEPER_AWS_ACCESS_KEY_ID:
+      KEEPER_AWS_SECRET_ACCESS_KEY:
+      KEEPER_AWS_SESSION_TOKEN:
+      ZONE_PROXY_AWS_ACCESS_KEY_ID:
+      ZONE_PROXY_AWS_SECRET_ACCESS_KEY:
+      ZONE_PROXY_AWS_SESSION_TOKEN:
+      SLACK_AWS_ACCESS_KEY_ID:
+      SLACK_AWS_SECRET_ACCESS_KEY:
+      SLACK_AWS_SESSION_TOKEN:
+      METRICS_AWS_ACCESS_KEY_ID:
+      METRICS_AWS_SECRET_ACCESS_KEY:
+      METRICS_AWS_SESSION_TOKEN:
+      # Deprecated, and read only without CONTEXT_NAME.
+      ZONEWRIGHT_NAMESPACE:
+      ZONEWRIGHT_ENVIRONMENT:
+      ZONEWRIGHT_DOMAIN:
+      ZONEWRIGHT_BUCKET:
+      ZONE_PROXY_ADDRESS:
+      AWS_REGION:
+      AWS_ACCESS_KEY_ID:
+      AWS_SECRET_ACCESS_KEY:
+      AWS_SESSION_TOKEN:
+    volumes:
+      - .:/host/project:ro
+      - { <<: *host-path, source: '${CONTEXT_HOME:-/dev/null}', target: /host/CONTEXT_HOME }
+      - {
+          <<: *host-path,
+          source: '${ZONE_PROXY_CERTIFICATE_FILE:-/dev/null}',
+          target: /host/ZONE_PROXY_CERTIFICATE_FILE,
+        }
+      - { <<: *host-path, source: '${ZONE_PROXY_KEY_FILE:-/dev/null}', target: /host/ZONE_PROXY_KEY_FILE }
+      - { <<: *host-path, source: '${SLACK_BOT_TOKEN_FILE:-/dev/null}', target: /host/SLACK_BOT_TOKEN_FILE }
+      - {
+          <<: *host-path,
+          source: '${SLACK_SIGNING_SECRET_FILE:-/dev/null}',
+          target: /host/SLACK_SIGNING_SECRET_FILE,
+        }
+      - config-workflows:/volumes/workflows
+      - config-aws:/volumes/aws
+      - config-pki:/volumes/pki
+      - config-keeper:/volumes/keeper
+      - config-zone-proxy:/volumes/zone-proxy
+      - config-slack:/volumes/slack
+      - config-metrics:/volumes/metrics
+
   postgresql:
     image: postgres:16.10-bookworm
     restart: unless-stopped
@@ -51,13 +130,37 @@ services:
     volumes:
       - postgresql:/var/lib/postgresql/data
     healthcheck:
-      test: [CMD-SHELL, pg_isready --username temporal]
+      # Over TCP, because the server that initializes a new database listens on its socket only.
+      test: [CMD-SHELL, pg_isready --host 127.0.0.1 --username temporal]
       interval: 5s
       timeout: 5s
       retries: 20
 
+  # Creates Temporal's databases, or upgrades their schemas. Each step skips what is already done.
+  temporal-schema:
+    image: temporalio/admin-tools:1.30.1
+    environment:
+      SQL_PLUGIN: postgres12
+      SQL_HOST: postgresql
+      SQL_PORT: 5432
+      SQL_USER: temporal
+      SQL_PASSWORD: ${POSTGRES_PASSWORD}
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        temporal-sql-tool --db temporal create
+        temporal-sql-tool --db temporal setup-schema -v 0.0
+        temporal-sql-tool --db temporal update-schema --schema-name postgresql/v12/temporal
+        temporal-sql-tool --db temporal_visibility create
+        temporal-sql-tool --db temporal_visibility setup-schema -v 0.0
+        temporal-sql-tool --db temporal_visibility update-schema --schema-name postgresql/v12/visibility
+    depends_on:
+      postgresql:
+        condition: service_healthy
+
+  # Temporal must run each minor version in turn: raise this image and admin-tools by at most one in a release.
   temporal:
-    image: temporalio/auto-setup:1.29.1
+    image: temporalio/server:1.30.1
     restart: unless-stopped
     environment:
       DB: postgres12
@@ -65,35 +168,34 @@ services:
       POSTGRES_SEEDS: postgresql
       POSTGRES_USER: temporal
       POSTGRES_PWD: ${POSTGRES_PASSWORD}
-      DEFAULT_NAMESPACE: ${ZONEWRIGHT_NAMESPACE}
-      DEFAULT_NAMESPACE_RETENTION: ${TEMPORAL_RETENTION:-30d}
+      BIND_ON_IP: 0.0.0.0
+      # Cannot change once the database exists.
+      NUM_HISTORY_SHARDS: 4
+      DYNAMIC_CONFIG_FILE_PATH: /etc/temporal/dynamic-config.yaml
+    configs:
+      - source: temporal-dynamic-config
+        target: /etc/temporal/dynamic-config.yaml
     ports:
-      - ${TEMPORAL_BIND:-127.0.0.1}:7233:7233
+      - ${TEMPORAL_BIND:-127.0.0.1}:${TEMPORAL_PORT:-7233}:7233
     depends_on:
-      postgresql:
-        condition: service_healthy
+      temporal-schema:
+        condition: service_completed_successfully
     healthcheck:
-      test: [CMD-SHELL, 'temporal operator cluster health --address "$$(hostname -i):7233"']
+      test: [CMD, nc, -z, 127.0.0.1, '7233']
       interval: 5s
       timeout: 5s
       retries: 40
 
-  # Registers the search attributes. Registering one that exists changes nothing.
-  search-attributes:
-    image: temporalio/auto-setup:1.29.1
+  # Registers the context's namespace and the search attributes. Temporal opens its port before it answers, so this retries.
+  temporal-namespace:
+    <<: *image
     restart: on-failure:10
-    environment:
-      TEMPORAL_ADDRESS: temporal:7233
-      TEMPORAL_NAMESPACE: ${ZONEWRIGHT_NAMESPACE}
-    entrypoint: [sh, -c]
-    command:
-      - >-
-        temporal operator search-attribute create
-        --name ZonewrightZone --type Keyword
-        --name ZonewrightState --type Keyword
-        --name ZonewrightOperation --type Keyword
-        --name ZonewrightActor --type Keyword
+    environment: *server-environment
+    command: [clients/cli/main.ts, temporal, setup, --retention, '${TEMPORAL_RETENTION:-30d}']
+    volumes: ['config-workflows:/config:ro']
     depends_on:
+      configure:
+        condition: service_completed_successfully
       temporal:
         condition: service_healthy
 
@@ -102,7 +204,7 @@ services:
     restart: unless-stopped
     environment:
       TEMPORAL_ADDRESS: temporal:7233
-      TEMPORAL_DEFAULT_NAMESPACE: ${ZONEWRIGHT_NAMESPACE}
+      TEMPORAL_DEFAULT_NAMESPACE: ${ZONEWRIGHT_NAMESPACE:-default}
     ports:
       - 127.0.0.1:${UI_PORT:-8080}:8080
     depends_on:
@@ -115,77 +217,85 @@ services:
       retries: 10
 
   workers-workflows:
-    <<: *workers
+    <<: *server
     command: [workers/main.ts, --host, workflows]
+    volumes: ['config-workflows:/config:ro']
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
+      test: [CMD, node, workers/health.ts, workflows]
+
+  # Finishes the operations that began on the previous release. Release 0.2.0 tagged its image "latest".
+  workers-previous:
+    <<: *server
+    profiles: [previous]
+    image: zonewright-workers:${PREVIOUS_RELEASE:-latest}
+    command: [workers/main.ts, --host, workflows]
+    volumes: ['config-workflows:/config:ro']
+    healthcheck:
+      <<: *server-health
       test: [CMD, node, workers/health.ts, workflows]
 
   workers-aws:
-    <<: *workers
+    <<: *server
     command: [workers/main.ts, --host, aws]
+    volumes: ['config-aws:/config:ro']
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
       test: [CMD, node, workers/health.ts, aws]
 
   workers-pki:
-    <<: *workers
-    environment:
-      <<: *workers-environment
-      AWS_ACCESS_KEY_ID: ${PKI_AWS_ACCESS_KEY_ID:-${AWS_ACCESS_KEY_ID}}
-      AWS_SECRET_ACCESS_KEY: ${PKI_AWS_SECRET_ACCESS_KEY:-${AWS_SECRET_ACCESS_KEY}}
+    <<: *server
     command: [workers/main.ts, --host, pki]
+    volumes: ['config-pki:/config:ro']
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
       test: [CMD, node, workers/health.ts, pki]
 
   # Grants zone locks. It is a separate process, so that lock requests never wait behind other activities.
   workers-keeper:
-    <<: *workers
+    <<: *server
     command: [workers/main.ts, --host, keeper]
+    volumes: ['config-keeper:/config:ro']
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
       test: [CMD, node, workers/health.ts, keeper]
 
   # Borders reach Temporal only through this proxy, each with its own client certificate.
   zone-proxy:
-    <<: *workers
+    <<: *server
     command: [workers/zone-proxy.ts]
+    # Writable, because a proxy with its own CA renews its certificate.
+    volumes: ['config-zone-proxy:/config']
     ports:
-      - ${ZONE_PROXY_BIND:-127.0.0.1}:7234:7234
-    secrets: [zone-proxy-certificate, zone-proxy-key]
+      - ${ZONE_PROXY_BIND:-127.0.0.1}:${ZONE_PROXY_PORT:-7234}:7234
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
       test: [CMD, node, workers/health.ts, zone-proxy]
 
   # The bot only reads the zone store and images, to show plans. The workers make all changes.
   slack:
-    <<: *workers
+    <<: *server
     profiles: [slack]
     environment:
-      <<: *workers-environment
-      AWS_ACCESS_KEY_ID: ${SLACK_AWS_ACCESS_KEY_ID:-${AWS_ACCESS_KEY_ID}}
-      AWS_SECRET_ACCESS_KEY: ${SLACK_AWS_SECRET_ACCESS_KEY:-${AWS_SECRET_ACCESS_KEY}}
-      SLACK_BOT_TOKEN_FILE: /run/secrets/slack-bot-token
-      SLACK_SIGNING_SECRET_FILE: /run/secrets/slack-signing-secret
+      <<: *server-environment
+      SLACK_BOT_TOKEN_FILE: /config/files/slack-bot-token
+      SLACK_SIGNING_SECRET_FILE: /config/files/slack-signing-secret
       # If set, the bot uses Socket Mode.
       SLACK_APP_TOKEN: ${SLACK_APP_TOKEN:-}
       SLACK_API_URL: ${SLACK_API_URL:-}
       ZONEWRIGHT_SLACK_POLICY: /etc/zonewright/slack.yaml
       ZONEWRIGHT_SLACK_PORT: 3000
     configs:
-      - source: context
-        target: /etc/zonewright/contexts/compose.yaml
       - source: slack-policy
         target: /etc/zonewright/slack.yaml
     volumes:
+      - config-slack:/config:ro
       - ${SLACK_FILES_DIR:-./examples}:/etc/zonewright/files:ro
-    secrets: [slack-bot-token, slack-signing-secret]
     command: [clients/cli/main.ts, slack, serve]
     ports:
       - ${SLACK_BIND:-127.0.0.1}:3000:3000
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
       test:
         - CMD
         - node
@@ -194,13 +304,14 @@ services:
 
   # On each scrape, lists operations in Temporal and backups in the zone store.
   metrics:
-    <<: *workers
+    <<: *server
     profiles: [monitoring]
     command: [clients/cli/main.ts, metrics, serve, --listen, '0.0.0.0:9465']
+    volumes: ['config-metrics:/config:ro']
     ports:
       - ${METRICS_BIND:-127.0.0.1}:9465:9465
     healthcheck:
-      <<: *worker-health
+      <<: *server-health
       test:
         - CMD
         - node
@@ -211,7 +322,7 @@ services:
   sandbox:
     profiles: [sandbox]
     build:
-      <<: *build
+      context: .
       target: sandbox
     image: zonewright-sandbox
     init: true
@@ -259,39 +370,21 @@ services:
       timeout: 5s
       retries: 10
 
-secrets:
-  zone-proxy-certificate:
-    file: ${ZONE_PROXY_CERTIFICATE_FILE:-./secrets/zone-proxy.crt}
-  zone-proxy-key:
-    file: ${ZONE_PROXY_KEY_FILE:-./secrets/zone-proxy.key}
-  slack-bot-token:
-    file: ${SLACK_BOT_TOKEN_FILE:-./secrets/slack-bot-token}
-  slack-signing-secret:
-    file: ${SLACK_SIGNING_SECRET_FILE:-./secrets/slack-signing-secret}
-
 configs:
   slack-policy:
     file: ${SLACK_POLICY_FILE:-./examples/slack.yaml}
-  context:
-    content: |
-      temporal:
-        address: temporal:7233
-        namespace: ${ZONEWRIGHT_NAMESPACE}
-        plaintext: true
-      zoneProxy:
-        address: ${ZONE_PROXY_ADDRESS}
-        listen: 0.0.0.0:7234
-        certFile: /run/secrets/zone-proxy-certificate
-        keyFile: /run/secrets/zone-proxy-key
-      aws:
-        region: ${AWS_REGION}
-      store:
-        bucket: ${ZONEWRIGHT_BUCKET}
-      environment:
-        name: ${ZONEWRIGHT_ENVIRONMENT}
-        domain: ${ZONEWRIGHT_DOMAIN}
+  # The server needs this file, and zonewright needs no setting in it.
+  temporal-dynamic-config:
+    content: '{}'
 
 volumes:
   postgresql:
+  config-workflows:
+  config-aws:
+  config-pki:
+  config-keeper:
+  config-zone-proxy:
+  config-slack:
+  config-metrics:
   sandbox:
   toolchain:

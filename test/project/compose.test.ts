@@ -2,20 +2,20 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, matchesGlob, resolve } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { z } from 'zod';
+import project from '../../package.json' with { type: 'json' };
 import { buildProgram } from '../../clients/cli/program.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
-import { contextSchema } from '../../domain/context.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { releaseSandboxIndex } from '../../sandbox/addresses.ts';
 import { prepareSandbox } from '../../sandbox/prepare.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
+import { SERVICES, VARIABLE_PREFIXES } from '../../workers/compose/credentials.ts';
 import { WORKER_TASK_QUEUE_KINDS } from '../../workers/host.ts';
 import { skipWithout } from '../optional-tools.ts';
 
@@ -41,9 +41,17 @@ const service = z.looseObject({
     })
     .optional(),
   stop_grace_period: duration.optional(),
-  volumes: z.array(z.string()).default([]),
+  volumes: z
+    .array(
+      z.union([
+        z.string(),
+        z
+          .looseObject({ source: z.string(), target: z.string() })
+          .transform((one) => `${one.source}:${one.target}`),
+      ]),
+    )
+    .default([]),
   configs: z.array(z.object({ source: z.string(), target: z.string() })).default([]),
-  secrets: z.array(z.string()).default([]),
   ports: z.array(z.string()).default([]),
   network_mode: z.string().optional(),
   privileged: z.boolean().default(false),
@@ -52,12 +60,14 @@ const file = z.looseObject({
   services: z.record(z.string(), service),
   volumes: z.record(z.string(), z.unknown()),
   configs: z.record(z.string(), z.union([z.object({ content: z.string() }), z.object({ file: z.string() })])),
-  secrets: z.record(z.string(), z.object({ file: z.string() })),
 });
 
 const text = read('docker-compose.yml');
 const compose = file.parse(parse(text, { merge: true }));
 const services = Object.entries(compose.services);
+/** The services that run an image of zonewright. */
+const ownServices = services.filter(([, { image }]) => image.startsWith('zonewright-'));
+const passedToConfigure = Object.keys(compose.services['configure']?.environment ?? {});
 
 /** `NAME=value` lines of `.env.example`. */
 const documented = new Map(
@@ -87,7 +97,7 @@ test('every variable without a default is documented', () => {
   }
   for (const name of documented.keys())
     assert.ok(
-      used.some(([, other]) => other === name),
+      used.some(([, other]) => other === name) || passedToConfigure.includes(name),
       `${name} is not used`,
     );
 });
@@ -96,11 +106,11 @@ test('every variable without a default is documented', () => {
 const defaultOf = (value: string): string => /^\$\{\w+:-(.*)\}$/.exec(value)?.[1] ?? value;
 
 test('every volume, config, file and port that a service refers to exists', () => {
-  for (const [name, { volumes, configs, secrets, network_mode: network, build, command = [] }] of services) {
+  for (const [name, { volumes, configs, network_mode: network, build, command = [] }] of services) {
     for (const volume of volumes) {
       const source = defaultOf(volume.split(':/')[0] ?? '');
       assert.ok(
-        source.startsWith('./') ? existsSync(join(root, source)) : source in compose.volumes,
+        /^[./]/.test(source) ? existsSync(resolve(root, source)) : source in compose.volumes,
         `${name}: ${volume}`,
       );
     }
@@ -110,7 +120,6 @@ test('every volume, config, file and port that a service refers to exists', () =
       if ('file' in config)
         assert.ok(existsSync(join(root, defaultOf(config.file))), `${name}: ${config.file}`);
     }
-    for (const secret of secrets) assert.ok(secret in compose.secrets, `${name}: ${secret}`);
     if (network?.startsWith('service:'))
       assert.ok(network.slice(8) in compose.services, `${name}: ${network}`);
     if (build !== undefined) {
@@ -123,8 +132,8 @@ test('every volume, config, file and port that a service refers to exists', () =
 });
 
 test("third-party images are pinned, and the Node image has the toolchain's version", () => {
-  for (const [name, { image, build }] of services) {
-    if (build === undefined) assert.match(image, /:\d+\.\d+/, name);
+  for (const [name, { image }] of services) {
+    if (!image.startsWith('zonewright-')) assert.match(image, /:\d+\.\d+/, name);
   }
   assert.match(read('Dockerfile'), new RegExp(`^FROM node:${TOOLS.node.version}-`, 'm'));
 });
@@ -141,9 +150,52 @@ test('.dockerignore is an allowlist, so stray files such as secrets stay out of 
   assert.deepEqual(taken.toSorted(), ['package.json', 'package-lock.json', '.npmrc', ...code].toSorted());
 });
 
+test('.dockerignore drops no file from the folders that it allows', () => {
+  const [, ...rules] = read('.dockerignore').match(/^[^#\n].*/gm) ?? [];
+  const allowed = rules.filter((rule) => rule.startsWith('!')).map((rule) => `${rule.slice(1)}/**`);
+  const denied = rules.filter((rule) => !rule.startsWith('!'));
+  const dropped = globSync(allowed, { cwd: root }).filter((path) =>
+    denied.some((rule) => matchesGlob(path, rule)),
+  );
+  assert.deepEqual(dropped, []);
+});
+
+test("one service builds the workers' image, and its tag is the release", () => {
+  const image = `zonewright-workers:${project.version}`;
+  const others = ownServices.filter(([, one]) => one.image !== image);
+  assert.deepEqual(
+    others.map(([name]) => name),
+    ['workers-previous', 'sandbox'],
+    `expected the image ${image}`,
+  );
+  const builders = ownServices.filter(([, one]) => one.image === image && one.build !== undefined);
+  assert.deepEqual(
+    builders.map(([name]) => name),
+    ['configure'],
+  );
+});
+
+test('"configure" gets the AWS key and the volume of each service, and no other service gets a key', () => {
+  for (const name of SERVICES) {
+    assert.ok(compose.services['configure']?.volumes.includes(`config-${name}:/volumes/${name}`), name);
+    for (const part of ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'SESSION_TOKEN'])
+      assert.ok(passedToConfigure.includes(`${VARIABLE_PREFIXES[name]}AWS_${part}`), `${name}: ${part}`);
+  }
+  const withoutRole = ['workers-previous', 'temporal-namespace'];
+  for (const [name, { environment, volumes }] of ownServices) {
+    if (name === 'configure' || name === 'sandbox') continue;
+    assert.doesNotMatch(JSON.stringify(environment), /ACCESS_KEY|SESSION_TOKEN/, name);
+    assert.deepEqual(
+      volumes.flatMap((volume) => /^config-([\w-]+):/.exec(volume)?.[1] ?? []),
+      [withoutRole.includes(name) ? 'workflows' : name.replace('workers-', '')],
+    );
+  }
+});
+
 test('long-running services have a health check, and one-off services have a dependent', () => {
-  for (const [name, { restart = '', healthcheck }] of services) {
-    if (!restart.startsWith('on-failure')) assert.ok(healthcheck, `${name} has no health check`);
+  for (const [name, { restart, healthcheck }] of services) {
+    if (restart === 'unless-stopped' || name === 'sandbox')
+      assert.ok(healthcheck, `${name} has no health check`);
     else
       assert.ok(
         services.some(([, other]) => name in other.depends_on),
@@ -159,30 +211,9 @@ test('every worker role has a service whose health check covers that role', () =
     assert.equal(healthcheck?.test.at(-1), command[at + 1]);
     return [command[at + 1] ?? ''];
   });
-  assert.deepEqual(hosted.toSorted(), [...WORKER_TASK_QUEUE_KINDS].toSorted());
+  // The second workflow worker is the previous release's.
+  assert.deepEqual(hosted.toSorted(), [...WORKER_TASK_QUEUE_KINDS, 'workflows'].toSorted());
   for (const host of hosted) assert.ok(host in TASK_QUEUES);
-});
-
-test('the compose file creates exactly the search attributes that operations use', () => {
-  const created = (compose.services['search-attributes']?.command ?? [])
-    .join(' ')
-    .matchAll(/--name (\w+) --type Keyword/g);
-  assert.deepEqual(
-    [...created].map(([, name = '']) => name).toSorted(),
-    Object.values(SEARCH_ATTRIBUTES).toSorted(),
-  );
-});
-
-test("the workers' context is valid once its variables are substituted", () => {
-  const worker = compose.services['workers-aws'];
-  const [mounted] = worker?.configs ?? [];
-  const name = worker?.environment['ZONEWRIGHT_CONTEXT'];
-  assert.equal(mounted?.target, `${worker?.environment['ZONEWRIGHT_HOME']}/contexts/${name}.yaml`);
-  const config = compose.configs[mounted?.source ?? ''];
-  const content = config !== undefined && 'content' in config ? config.content : '';
-  const filled = content.replaceAll(/\$\{(\w+)\}/g, (_, variable: string) => documented.get(variable) ?? '');
-  const context = contextSchema.parse(parse(filled));
-  assert.equal(context.temporal.address, 'temporal:7233');
 });
 
 test(
@@ -196,11 +227,8 @@ test(
     const unset = new Set(
       [...stderr.matchAll(/The \\"(\w+)\\" variable is not set/g)].map(([, name = '']) => name),
     );
-    assert.deepEqual([...unset].toSorted(), [...documented.keys()].toSorted());
-    const model = JSON.parse(stdout) as {
-      services: Record<string, unknown>;
-      secrets: Record<string, unknown>;
-    };
+    assert.deepEqual([...unset].toSorted(), ['CONTEXT_NAME', 'POSTGRES_PASSWORD']);
+    const model = JSON.parse(stdout) as { services: Record<string, unknown> };
     assert.deepEqual(Object.keys(model.services).toSorted(), Object.keys(compose.services).toSorted());
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
     try {
@@ -208,7 +236,7 @@ test(
         ['privileged: true', 'privilegd: true'],
         ['condition: service_healthy', 'condition: service_well'],
         ['retries: 20', 'retries: many'],
-        ['\nsecrets:', '\nsecret:'],
+        ['\nconfigs:', '\nconfig:'],
       ] as const) {
         assert.ok(text.includes(from), from);
         const broken = join(folder, 'docker-compose.yml');
@@ -224,7 +252,12 @@ test(
 test('every zonewright command in the file exists and uses valid options', async () => {
   const program = buildProgram();
   const ours = services.filter(([, { command = [] }]) => command[0] === 'clients/cli/main.ts');
-  assert.deepEqual(ours.map(([name]) => name).toSorted(), ['metrics', 'sandbox', 'slack']);
+  assert.deepEqual(ours.map(([name]) => name).toSorted(), [
+    'metrics',
+    'sandbox',
+    'slack',
+    'temporal-namespace',
+  ]);
   for (const [name, { command = [] }] of ours) {
     let found = program;
     const words = command.slice(1);
@@ -247,16 +280,17 @@ test('every zonewright command in the file exists and uses valid options', async
 });
 
 test("the Slack bot's settings are complete, and its port matches the health check and the published port", () => {
-  const { environment, secrets, configs, ports, healthcheck } =
+  const { environment, configs, ports, healthcheck } =
     compose.services['slack'] ?? service.parse({ image: '' });
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
   try {
-    const mounted = new Map(secrets.map((name) => [`/run/secrets/${name}`, name]));
+    const secrets = ['slack-bot-token', 'slack-signing-secret', 'aws-credentials'];
+    const mounted = new Map(secrets.map((name) => [`/config/files/${name}`, name]));
     for (const { source, target } of configs) mounted.set(target, source);
     const env = Object.fromEntries(
       Object.entries(environment).map(([name, value]) => {
         if (value === `\${${name}:-}`) return [name, ''];
-        if (!/^\/(run|etc)\//.test(value) || name === 'ZONEWRIGHT_HOME') return [name, value];
+        if (!/^\/(config|etc)\//.test(value)) return [name, value];
         const source = mounted.get(value);
         assert.ok(source, `${name}: nothing is mounted at ${value}`);
         const path = join(folder, source);
@@ -277,12 +311,11 @@ test("the Slack bot's settings are complete, and its port matches the health che
 test('the code reads every variable that is set for a zonewright container', () => {
   const sources = '{clients,connections,workers,activities,domain,sandbox,toolchain}/**/*.ts';
   const code = globSync(sources, { cwd: root }).map(read).join('\n');
-  for (const [name, { environment, build }] of services) {
-    if (build === undefined) continue;
+  for (const [name, { environment }] of ownServices) {
     for (const variable of Object.keys(environment)) {
       const known =
-        variable.startsWith('AWS_') ||
-        new RegExp(`'${variable.replace(/_FILE$/, '')}'|[{,] ${variable}: `).test(code);
+        /(^|_)AWS_/.test(variable) ||
+        new RegExp(`'${variable.replace(/_FILE$/, '')}(_FILE)?'|[{,] ${variable}: `).test(code);
       assert.ok(known, `${name}: nothing reads ${variable}`);
     }
   }

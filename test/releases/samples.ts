@@ -62,7 +62,10 @@ function* yamlTexts(checkout: string): Generator<readonly [name: string, text: s
         block.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
       ];
   }
-  yield ['docker-compose', composeContext(read('docker-compose.yml'), read('.env.example'))];
+  // After 0.2.0, docker-compose.yml holds no context.
+  const compose = read('docker-compose.yml');
+  if (parseAllDocuments(compose)[0]?.hasIn(['configs', 'context']))
+    yield ['docker-compose', composeContext(compose, read('.env.example'))];
 }
 
 /** The context that `docker-compose.yml` gives its workers, with the values of `.env.example`. */
