@@ -4,6 +4,7 @@ import { argoRollouts } from './argo-rollouts.ts';
 import { baseRootFilesystem } from './base-root.ts';
 import { chromium } from './chromium.ts';
 import { composeSpec } from './compose.ts';
+import { dockerCompose, podman, slimRootFilesystem } from './container-engine.ts';
 import { containerd, officialContainerd } from './containerd.ts';
 import { coredns } from './coredns.ts';
 import { debianPackages, qemu, debianPackagesForTests } from './debian-packages.ts';
@@ -75,6 +76,9 @@ export const TOOLS = {
   'official-containerd': officialContainerd,
   chromium,
   'compose-spec': composeSpec,
+  podman,
+  'docker-compose': dockerCompose,
+  'slim-root': slimRootFilesystem,
   zlint,
   promtool,
   prometheus,
@@ -111,10 +115,13 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'argo-rollouts',
   'chromium',
   'compose-spec',
+  'docker-compose',
   'ministack',
   'packer',
+  'podman',
   'postgresql',
   'promtool',
+  'slim-root',
   'temporal-server',
   'temporal-sql-tool',
   'zlint',

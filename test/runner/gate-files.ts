@@ -143,6 +143,7 @@ export const GATE_FILES = {
     'test/services/hollow.test.ts': 1,
     'test/system/temporal-cluster.test.ts': 2,
     'test/system/demo-on-cluster.test.ts': 8,
+    'test/system/compose.test.ts': 6,
     'test/zone/recovery.test.ts': 10,
     'test/system/installed-package.test.ts': 8,
     'test/system/upgrade-from-0.1.0.test.ts': 16,

@@ -1,0 +1,94 @@
+/** Makes every image that the Compose test runs, without a registry. docs/compose.md lists what is substituted. */
+import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { cacheFolderOfPackage, ensureCacheFolder } from '../../../toolchain/cache.ts';
+import { obtainAllTools } from '../../../toolchain/index.ts';
+import { executablesOnPath } from '../../../toolchain/on-path.ts';
+import { type ContainerEngine, run } from './engine.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const CONTAINERFILE = join(import.meta.dirname, 'stand-ins.Containerfile');
+const BUILD = ['build', '--pull=never', '--format=docker'];
+
+/** The stand-in for each published image, by repository. */
+const STAND_INS: Readonly<Record<string, string>> = {
+  node: 'node',
+  postgres: 'postgres',
+  'temporalio/server': 'temporal',
+  'temporalio/admin-tools': 'temporal',
+};
+
+const localName = (standIn: string): string => `localhost/${standIn}-stand-in`;
+
+/** The name under which Docker's API looks for an image. */
+export const qualified = (image: string): string =>
+  `docker.io/${image.includes('/') ? '' : 'library/'}${image}`;
+
+/** Loads the stand-ins from the tool cache, and gives them the names of the images that have one. */
+export async function loadStandIns(engine: ContainerEngine, images: readonly string[]): Promise<void> {
+  const names = ['slim-root', 'node', 'postgresql', 'temporal-server', 'temporal-sql-tool'] as const;
+  const { 'slim-root': root, postgresql, ...programs } = await obtainAllTools(names, { pinned: true });
+  const prefix = dirname(dirname(realpathSync(postgresql)));
+  const npm = dirname(dirname(realpathSync(executablesOnPath('npm')[0] ?? 'npm')));
+  const mounts = Object.entries({ ...programs, npm, postgresql: prefix }).map(
+    ([name, path]) => `--volume=${path}:/tools/${name}:ro`,
+  );
+  const sources = [CONTAINERFILE, join(import.meta.dirname, 'postgres-entrypoint.sh')];
+  const key = [root, ...mounts, ...sources.map((file) => readFileSync(file, 'utf8'))];
+  const folder = cacheFolderOfPackage('stand-in-images', '1', key);
+  const make = async (partial: string): Promise<void> => {
+    const targets = [...new Set(Object.values(STAND_INS))];
+    const flags = ['--network=none', `--build-arg=PREFIX=${prefix}`, `--file=${CONTAINERFILE}`, ...mounts];
+    await engine.podman('import', root, 'localhost/slim-root');
+    for (const target of targets)
+      await engine.podman(
+        ...BUILD,
+        ...flags,
+        `--target=${target}`,
+        `--tag=${localName(target)}`,
+        import.meta.dirname,
+      );
+    const tags = targets.map(localName);
+    await engine.podman('save', '--multi-image-archive', `--output=${partial}/images.tar`, ...tags);
+  };
+  await ensureCacheFolder(folder, { make, onWait: () => {}, signal: undefined });
+  await engine.podman('load', `--input=${folder}/images.tar`);
+  for (const image of images) {
+    const standIn = STAND_INS[image.split(':')[0] ?? ''];
+    if (standIn === undefined) continue;
+    await engine.podman('tag', localName(standIn), qualified(image));
+  }
+}
+
+/** Builds the checkout's Dockerfile. Its `npm ci` uses the host's network, npm cache and extra CA certificates. */
+export async function buildImage(engine: ContainerEngine, target: string, image: string): Promise<void> {
+  const cache = (await run('npm', ['config', 'get', 'cache'], process.env)).trim();
+  mkdirSync(cache, { recursive: true });
+  const flags = ['--network=host', '--layers=false', `--volume=${cache}:/root/.npm`];
+  const certificates = process.env['NODE_EXTRA_CA_CERTS'];
+  if (certificates !== undefined && existsSync(certificates))
+    flags.push(`--volume=${certificates}:/tools/extra-ca.crt:ro`);
+  await engine.podman(...BUILD, ...flags, `--target=${target}`, `--tag=${qualified(image)}`, ROOT);
+}
+
+/** Builds an image with the code of an earlier release, and the `node_modules` of the current image. */
+export async function buildPreviousImage(
+  engine: ContainerEngine,
+  folder: string,
+  { checkout, current, image }: Readonly<Record<'checkout' | 'current' | 'image', string>>,
+): Promise<void> {
+  const file = join(folder, 'previous.Containerfile');
+  writeFileSync(
+    file,
+    [
+      `FROM ${qualified(current)}`,
+      'USER root',
+      'RUN find /app -mindepth 1 -maxdepth 1 ! -name node_modules -exec rm -r {} +',
+      'COPY . .',
+      'RUN node workers/bundle.ts',
+      'USER node',
+    ].join('\n'),
+  );
+  const flags = ['--network=none', '--layers=false', `--file=${file}`, `--tag=${qualified(image)}`];
+  await engine.podman(...BUILD, ...flags, checkout);
+}
