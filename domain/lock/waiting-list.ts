@@ -128,8 +128,8 @@ export class ConflictCounter {
   }
 }
 
-/** Requests up to this position are checked at the base interval. */
-const CHECKED_OFTEN = 5;
+/** Requests up to this position are checked at the base interval. A check costs a query and often a signal. */
+const CHECKED_OFTEN = 2;
 const MAX_CHECK_SLOWDOWN = 90;
 
 /**

@@ -73,10 +73,10 @@ test('conflicts are counted as if each pair of scopes were compared', () => {
   );
 });
 
-test('625 queued operations check their requests less often than 20 at the front would', () => {
+test('625 queued operations check their requests less often than 12 at the front would', () => {
   const rates = Array.from({ length: 625 }, (_, position) => 1 / queueCheckSlowdown(position));
-  assert.equal(rates[5], 1);
-  assert.ok(rates.reduce((sum, rate) => sum + rate) < 20);
+  assert.equal(rates[2], 1);
+  assert.ok(rates.reduce((sum, rate) => sum + rate) < 12);
 });
 
 type Lives = ReadonlyMap<string, OperationLiveness>;
