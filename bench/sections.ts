@@ -203,8 +203,8 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     method:
       'Operations queue for the locks of 16 zones. They use the real runtime, lock and record, with one logged mutation in place of their steps. ' +
       'Temporal is a cluster of two nodes on PostgreSQL, on the same machine. The `workflows`, `aws` and `keeper` workers have two processes each. ' +
-      '32 clients start operations until the wanted number is open; the admission rate is then that of the next 96 (of 50 at the smallest size). ' +
-      'A schedule starts a backup every 5 s, whose delay lasts until its first activity starts. ' +
+      '32 clients start operations until the wanted number is open; the queueing rate is that of the last 96, and the admission rate that of the next 96 to run (50 at the smallest size). ' +
+      'Meanwhile a schedule starts a backup every 5 s, whose delay lasts until its first activity starts. ' +
       'At the largest size one process of each kind is killed and restarted, and a zone has recovered once it has run two more operations. ' +
       'An operation is lost if it failed, is missing, or was passed over in its queue. Most are still queued at the end, unless `LOAD_DRAIN=1` is set. `LOAD_SIZES=100,1000` selects the sizes.',
     tables: [

@@ -3,6 +3,7 @@
  *
  * `LOAD_SIZES=100,1000` selects the sizes. `LOAD_DRAIN=1` then runs every open operation to its end.
  */
+import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { tsToMs } from '@temporalio/common/lib/time.js';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,10 +11,11 @@ import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pMap from 'p-map';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { startCloud } from '../../test/activities/emulator.ts';
 import { KillableWorker } from '../../test/operations/harness/worker.ts';
+import { REGION, startS3 } from '../../test/sandbox/aws-proxy-fixture.ts';
 import { TemporalCluster } from '../../test/system/temporal-cluster.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
@@ -28,7 +30,7 @@ const COMMON_INPUT = { environment: 'load', onFailure: 'roll-back', bucket: BUCK
 const BACKUP_EVERY_MS = 5_000;
 /** The number of clients. Each starts its next operation once the previous one has requested its lock. */
 const CLIENTS = 32;
-/** The admission rate is measured over this many operations. */
+/** Each rate is measured over this many operations. */
 const SAMPLE = 96;
 const PROGRESS_EVERY_MS = 20_000;
 /** A run gives up after this long without progress. It is longer than a queued operation's longest check interval. */
@@ -79,12 +81,20 @@ async function withControlPlane(body: (plane: ControlPlane) => Promise<void>): P
     rmSync(path, { recursive: true }),
   );
   const cluster = stack.use(await TemporalCluster.start());
-  const cloud = stack.adopt(await startCloud(), (one) => one.stop());
+  // Without the AWS API proxy: real S3 has none, and it would take processor time from the workers.
+  const store = stack.adopt(await startS3(folder), (one) => one.stop());
+  const aws = { region: REGION, endpoint: store.url, credentials: store.root };
+  // The SDK adds a field to the credentials, which a context would refuse.
+  const { s3 } = createAwsClients({ ...structuredClone(aws), requestTimeoutMs: 30_000 });
+  await s3.send(new CreateBucketCommand({ Bucket: BUCKET }));
+  await s3.send(
+    new PutBucketVersioningCommand({ Bucket: BUCKET, VersioningConfiguration: { Status: 'Enabled' } }),
+  );
   await cluster.setUpNamespace(NAMESPACE);
   const context = {
     temporal: cluster.contextSettings(NAMESPACE),
-    aws: cloud.aws,
-    store: { bucket: await cloud.bucket(BUCKET) },
+    aws,
+    store: { bucket: BUCKET },
     environment: { name: 'load', domain: 'load.example.com' },
   };
   writeFileSync(join(folder, 'context'), JSON.stringify(context));
@@ -129,20 +139,23 @@ class Pass {
     try {
       for (const size of sizes) {
         this.#size = size;
+        await this.#grow(size - SAMPLE);
+        await schedule.unpause();
         const from = Date.now();
-        await this.#grow();
+        const finish = this.#startRate('queued');
+        finish(await this.#grow(size));
         // At least one backup is due while all of them are open.
         await sleep(BACKUP_EVERY_MS);
         await this.#admit();
         if (size !== sizes.at(-1)) log.holdZones();
         const delays = await backupDelays(client, from, Date.now());
+        await schedule.pause();
         this.#add('backup delay, median', median(delays), 's', 5);
         this.#add('backup delay, longest', Math.max(...delays), 's', 5);
         if (size === sizes.at(-1)) await this.#killWorker();
         this.#readMemory();
         for (const kind of KINDS) this.#add(`memory, ${kind}`, this.#peakMiB[kind], 'MiB', 1024);
       }
-      await schedule.pause();
       await this.#audit();
     } finally {
       clearInterval(progress);
@@ -178,12 +191,11 @@ class Pass {
         this.#peakMiB[kind] = Math.max(this.#peakMiB[kind], peakMemoryMiB(replica[kind]));
   }
 
-  /** Starts operations until the wanted number is open. */
-  async #grow(): Promise<void> {
+  /** Starts operations until `size` are open, and returns how many it started. */
+  async #grow(size: number): Promise<number> {
     const { client, log } = this.#plane;
     const first = this.#started.length;
-    const numbers = Array.from({ length: this.#size + log.ran.size - first }, (_, at) => first + at);
-    const finish = this.#startRate('queued');
+    const numbers = Array.from({ length: size + log.ran.size - first }, (_, at) => first + at);
     const start = async (number: number): Promise<void> => {
       const id = `load-${number}`;
       this.#started.push(id);
@@ -191,7 +203,7 @@ class Pass {
       await this.#waitUntil(`${id} has requested its lock`, () => log.requests.has(id));
     };
     await pMap(numbers, start, { concurrency: CLIENTS });
-    finish(numbers.length);
+    return numbers.length;
   }
 
   /** Lets the zones work through their queues. The first operation of each zone holds its lock already. */
@@ -285,6 +297,7 @@ const scheduleBackups = (client: Client) =>
     scheduleId: 'backups',
     spec: { intervals: [{ every: BACKUP_EVERY_MS }] },
     policies: { overlap: 'ALLOW_ALL' },
+    state: { paused: true },
     action: {
       type: 'startWorkflow',
       workflowType: 'EtcdBackupRestore',

@@ -310,7 +310,12 @@ export class TemporalCluster implements AsyncDisposable {
     const log = openSync(this.#path(`${name}.log`), 'a');
     // Temporal's own variables would override the configuration. The death signal ends the process with a killed test.
     const env = { PATH: process.env['PATH'] };
-    const child = spawn('setpriv', ['--pdeathsig=QUIT', ...command], { env, stdio: ['ignore', log, log] });
+    // PostgreSQL needs SIGQUIT to end its own processes, and HAProxy ignores it.
+    const signal = name === 'postgres' ? 'QUIT' : 'KILL';
+    const child = spawn('setpriv', [`--pdeathsig=${signal}`, ...command], {
+      env,
+      stdio: ['ignore', log, log],
+    });
     closeSync(log);
     this.#processes.set(name, child);
   }
