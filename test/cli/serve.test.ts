@@ -87,7 +87,10 @@ function startServer(env: NodeJS.ProcessEnv = {}): void {
     stream?.on('data', (chunk: Buffer) => (log += chunk.toString()));
 }
 
-async function waitForHealth(status: number, accept = (_: HealthReport) => true): Promise<HealthReport> {
+async function waitForHealth(
+  status: number,
+  accept: (report: HealthReport) => boolean = () => true,
+): Promise<HealthReport> {
   const poll = async () => {
     if (server.exitCode !== null) return 'exited';
     const response = await fetch(`http://${addresses.health}/healthz`);
