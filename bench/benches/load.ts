@@ -4,7 +4,8 @@
  * `LOAD_SIZES=100,1000` selects the sizes. `LOAD_DRAIN=1` then runs every open operation to its end.
  */
 import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3';
-import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { status } from '@grpc/grpc-js';
+import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { tsToMs } from '@temporalio/common/lib/time.js';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
@@ -251,8 +252,8 @@ class Pass {
       if (passedOver.has(id)) return true;
       if (open.has(id)) return false;
       // The list can lag behind.
-      const { status } = await client.workflow.getHandle(id).describe();
-      return status.name !== 'RUNNING' && !(status.name === 'COMPLETED' && log.ran.has(id));
+      const { name } = (await client.workflow.getHandle(id).describe()).status;
+      return name !== 'RUNNING' && !(name === 'COMPLETED' && log.ran.has(id));
     };
     const lost = (await pMap(this.#started, isLost, BOUNDED_CONCURRENCY)).filter(Boolean);
     this.#add('run', log.ran.size, 'operations');
@@ -320,7 +321,7 @@ function backupDelays(client: Client, from: number, to: number): Promise<number[
         .getHandle(id)
         .fetchHistory()
         .catch((error: unknown) => {
-          if (!(error instanceof WorkflowNotFoundError)) throw error;
+          if (!isGrpcServiceError(error) || error.code !== status.NOT_FOUND) throw error;
         });
       const started = history?.events?.find((event) => event.activityTaskStartedEventAttributes);
       if (started) return (tsToMs(started.eventTime) - scheduled) / 1000;
