@@ -17,7 +17,8 @@ const INTRODUCTION = `# Benchmarks
 
 Every figure comes from one Linux computer. **Nothing has been measured on AWS**, where machines boot and API calls return at
 other speeds. A section that names a benchmark shows medians of runs on an otherwise idle computer, and baselines from the same
-runs. It gives the month, the release in development, the hardware and the number of samples. A figure that misses the project's target
+runs. It gives the month, the release in development, the hardware and the number of samples. The load average
+at the start includes the end of the benchmark that ran before. A figure that misses the project's target
 says so. The sections from [First start](#first-start) on come from single runs, mostly of tests, so treat their times as rough.
 
 ![Time and failed requests of a rollout with zonewright, a Deployment and Argo Rollouts](pictures/benchmarks.svg)

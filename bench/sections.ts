@@ -117,7 +117,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   bake: {
     method:
-      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and role, and boots the new image to test it; its time leaves out that test, but its calls include it. In a second build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
+      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and role, and boots the new image to test it; its time leaves out that test, but its calls include it. Calls are all that the emulator received during the build, except those of machines. In a second build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
     tables: [
       columnPerGroup(same('zonewright', 'Packer'), {
         ...same('time', 'S3 calls', 'other AWS calls'),
