@@ -82,11 +82,10 @@ test('presigned URLs read and write until they expire', async () => {
   const Key = 'presigned file';
   const put = await presign('PUT', Key, 60);
   assert.equal((await fetch(put, { method: 'PUT', body: 'by url' })).status, 200);
-  const get = await presign('GET', Key, 1);
+  const get = await presign('GET', Key, 60);
   assert.equal(await (await fetch(get)).text(), 'by url');
   assert.equal((await fetch(get.replace('presigned', 'forged'))).status, 403);
-  await new Promise((resolve) => setTimeout(resolve, 2100));
-  const late = await fetch(get);
+  const late = await fetch(await presign('GET', Key, 60, new Date(Date.now() - 62_000)));
   assert.equal(late.status, 403);
   assert.match(await late.text(), /Request has expired/);
 });
@@ -131,7 +130,12 @@ test('the call log has each call’s action, status and error, and no secrets', 
   assert.equal(JSON.stringify(calls).includes('secret-of'), false);
 });
 
-async function presign(method: 'GET' | 'PUT', key: string, seconds: number): Promise<string> {
+async function presign(
+  method: 'GET' | 'PUT',
+  key: string,
+  seconds: number,
+  signingDate = new Date(),
+): Promise<string> {
   const { SignatureV4 } = await import('@smithy/signature-v4');
   const { Sha256 } = await import('@aws-crypto/sha256-js');
   const { ADMIN } = await import('./aws-proxy-fixture.ts');
@@ -154,7 +158,7 @@ async function presign(method: 'GET' | 'PUT', key: string, seconds: number): Pro
       headers: { host: url.host, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' },
       query: {},
     },
-    { expiresIn: seconds },
+    { expiresIn: seconds, signingDate },
   );
   const query = Object.entries(signed.query ?? {}).map(
     ([name, value]) => `${encodeURIComponent(name)}=${encodeURIComponent(String(value))}`,
