@@ -214,7 +214,8 @@ async function createZone(store: TestStore, zone: string, key: string): Promise<
 async function scheduleActivity(env: TestWorkflowEnvironment, zone: string): Promise<string> {
   const workflowId = crypto.randomUUID();
   const { workflowService } = env.client;
-  const taskQueue = { name: `operations-${zone}`, kind: TaskQueueKind.TASK_QUEUE_KIND_NORMAL };
+  // A queue of its own: a shared one would also hold the tasks of earlier workflows whose activities have completed.
+  const taskQueue = { name: workflowId, kind: TaskQueueKind.TASK_QUEUE_KIND_NORMAL };
   await env.client.workflow.start('Asks', { workflowId, taskQueue: taskQueue.name });
   const { taskToken } = await env.client.withDeadline(Date.now() + 30_000, () =>
     workflowService.pollWorkflowTaskQueue({ namespace, taskQueue }),
