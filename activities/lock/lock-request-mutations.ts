@@ -28,12 +28,18 @@ export const lockRequestMutations = (
 ) => ({
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
   'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {
-    await rejectStaleOperation({ s3 }, temporal, bucket, request);
     const { attempt } = Context.current().info;
     const requestStatus = attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
-    if (requestStatus?.inLine === true) {
-      if (!wasJustTold(requestStatus, attempt)) await notifyHolderChange(temporal, request, requestStatus);
-    } else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
+    if (requestStatus !== undefined && isBehindFront(requestStatus)) {
+      // Thousands of operations can wait here, so their check is only the query. A request for which the lock manager
+      // has no room may have had no answer, and is told once.
+      if (requestStatus.by?.atLeast === true && lastNotifiedHolder() === undefined)
+        await notifyHolderChange(temporal, request, requestStatus);
+    } else {
+      await rejectStaleOperation({ s3 }, temporal, bucket, request);
+      if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
+      else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
+    }
     const delayMs = Math.round(QUEUE_CHECK_POLLS * pollMs * queueCheckSlowdown(requestStatus?.position ?? 0));
     throw new NotYet(`waiting for the lock on zone "${request.zone}"`, delayMs);
   }),
@@ -118,12 +124,11 @@ async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise
   return isOld === true;
 }
 
-/**
- * True at the first check of a request far back in the queue. The lock manager has just answered it, and another signal
- * would make a worker replay an operation that has left its cache. A request beyond the limit may have had no answer.
- */
-const wasJustTold = ({ position = 0, by }: QueuePosition, attempt: number): boolean =>
-  attempt === 2 && position >= FRONT_LENGTH && by?.atLeast !== true;
+const isBehindFront = ({ inLine, position = 0 }: QueuePosition): boolean =>
+  inLine && position >= FRONT_LENGTH;
+
+const lastNotifiedHolder = (): string | undefined =>
+  (Context.current().info.heartbeatDetails as { by?: string } | undefined)?.by;
 
 /** Tells a queued operation about a new lock holder. The lock manager only notifies the front of the queue. */
 async function notifyHolderChange(
@@ -131,9 +136,8 @@ async function notifyHolderChange(
   { operation, workflowId }: LockRequest,
   { by }: QueuePosition,
 ): Promise<void> {
-  const { heartbeatDetails } = Context.current().info;
   const holder = JSON.stringify(by);
-  if (by === undefined || (heartbeatDetails as { by?: string } | undefined)?.by === holder) return;
+  if (by === undefined || lastNotifiedHolder() === holder) return;
   const answer: LockReply = { operation, kind: 'in line', by };
   await temporal.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
   sendHeartbeat({ by: holder });

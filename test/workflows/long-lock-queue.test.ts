@@ -1,11 +1,12 @@
 /** The lock manager's work with a long queue. Its activities are scripted: a zone is held, unless the test says otherwise. */
 import { ApplicationFailure } from '@temporalio/activity';
 import type { WorkflowHandle } from '@temporalio/client';
-import type { TestWorkflowEnvironment } from '@temporalio/testing';
+import { MockActivityEnvironment, type TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import { lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
 import {
   LOCK_MANAGER_MESSAGES,
@@ -179,6 +180,22 @@ test('a request for which there is no room is repeated once there is, and keeps 
   assert.deepEqual(await standing(keeper, { ...later, wait: false }), { inLine: false });
   // The `keeper.ask` of 0.2.0 passes only the operation id, and repeats its request if it is not in line.
   assert.deepEqual(await keeper.query(LOCK_MANAGER_MESSAGES.standing, later.operation), { inLine: false });
+});
+
+test('a check behind the front reads no S3 object and does not signal its operation', async () => {
+  await startWithQueue('checked', 500);
+  const s3 = { send: () => Promise.reject(new Error('read S3')) } as never;
+  const activities = lockRequestMutations({ s3 }, env.client, { pollMs: 2_000, bucket: 'store' });
+  const check = (at: number, heartbeatDetails?: object) =>
+    new MockActivityEnvironment({ attempt: 3, heartbeatDetails }).run(
+      activities['keeper.ask'],
+      requestOf('checked', at),
+    );
+  // The operations do not exist, so a signal to one fails.
+  await assert.rejects(check(49), /read S3/);
+  await assert.rejects(check(50), { type: 'NotYet' });
+  await assert.rejects(check(500), { name: 'WorkflowNotFoundError' });
+  await assert.rejects(check(500, { by: 'an earlier holder' }), { type: 'NotYet' });
 });
 
 test('the queue moves on when all operations at its front were terminated', async () => {
