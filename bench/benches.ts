@@ -3,7 +3,7 @@ import { backup } from './benches/backup.ts';
 import { bake } from './benches/bake.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
 import { limits } from './benches/limits.ts';
-import { load } from './benches/load.ts';
+import { largeLoad, load } from './benches/load.ts';
 import { operations } from './benches/operations.ts';
 import { start } from './benches/start.ts';
 import type { Bench } from './bench.ts';
@@ -17,4 +17,5 @@ export const BENCHES: readonly Bench[] = [
   backup,
   limits,
   load,
+  largeLoad,
 ];

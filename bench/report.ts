@@ -76,7 +76,7 @@ function renderConditions({ month, release, computer, load, figures }: Entry): s
   return [
     `${date}, before release ${release}`,
     `${computer.cores} cores of ${computer.processor}, ${computer.memoryGiB} GiB, Node ${computer.node}`,
-    `load average ${Math.round(load)} at the start`,
+    ...(load === undefined ? [] : [`load average ${Math.round(load)} at the start`]),
     `${fewest === most ? most : `${fewest} to ${most}`} ${most === 1 ? 'sample' : 'samples'}`,
   ].join('; ');
 }

@@ -19,8 +19,8 @@ export interface Entry {
   /** For example `2026-12`. */
   readonly month: string;
   readonly computer: Computer;
-  /** The load average before the run, which shows whether the computer was idle. */
-  readonly load: number;
+  /** The load average before the run, which shows whether the computer was idle. Absent if it was not recorded. */
+  readonly load?: number;
   /** A caveat about these figures, added to the file manually. The next run drops it. */
   readonly note?: string;
   readonly figures: Readonly<Record<string, Figure>>;

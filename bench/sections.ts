@@ -77,6 +77,22 @@ const ROUTED = {
     '200 sequential registrations/until routed, 99th percentile',
 };
 
+const LOAD_ROWS = {
+  'started and queued': 'queued',
+  'CPU time to queue one, whole machine': 'queued, CPU of the machine',
+  'CPU time to queue one, workers only': 'queued, CPU of the workers',
+  'admitted and run': 'admitted',
+  'CPU time to run one, whole machine': 'admitted, CPU of the machine',
+  'CPU time to run one, workers only': 'admitted, CPU of the workers',
+  'peak memory, `workflows` worker': 'memory, workflows',
+  'peak memory, `aws` worker': 'memory, aws',
+  'peak memory, `keeper` worker': 'memory, keeper',
+  ...same('backup delay, median', 'backup delay, longest'),
+  'all zones recovered after the kill': 'recovery',
+  'operations run so far': 'run',
+  ...same('lost', 'run twice', 'overlapping'),
+};
+
 /** By benchmark name, in the order of the page. */
 export const SECTIONS: Readonly<Record<string, Section>> = {
   start: {
@@ -203,30 +219,19 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     method:
       'Operations queue for the locks of 16 zones. They use the real runtime, lock and record, with one logged mutation in place of their steps. ' +
       'Temporal is a cluster of two nodes on PostgreSQL, on the same machine. The `workflows`, `aws` and `keeper` workers have two processes each. ' +
-      '32 clients start operations until the wanted number is open; the queueing rate is that of the last 96, and the admission rate that of the next 96 to run (50 at the smallest size). ' +
+      '8 clients start operations until the wanted number is open; the queueing rate is that of the last 96, and the admission rate that of the next 96 to run (33 at the smallest size). ' +
       'Meanwhile a schedule starts a backup every 5 s, whose delay lasts until its first activity starts. ' +
-      'At the largest size one process of each kind is killed and restarted, and a zone has recovered once it has run two more operations. ' +
-      'An operation is lost if it failed, is missing, or was passed over in its queue. Most are still queued at the end, unless `LOAD_DRAIN=1` is set. `LOAD_SIZES=100,1000` selects the sizes.',
-    tables: [
-      columnPerGroup(
-        { '100 operations': '100', '1,000': '1000', '10,000': '10000' },
-        {
-          'started and queued': 'queued',
-          'CPU time to queue one, whole machine': 'queued, CPU of the machine',
-          'CPU time to queue one, workers only': 'queued, CPU of the workers',
-          'admitted and run': 'admitted',
-          'CPU time to run one, whole machine': 'admitted, CPU of the machine',
-          'CPU time to run one, workers only': 'admitted, CPU of the workers',
-          'peak memory, `workflows` worker': 'memory, workflows',
-          'peak memory, `aws` worker': 'memory, aws',
-          'peak memory, `keeper` worker': 'memory, keeper',
-          ...same('backup delay, median', 'backup delay, longest'),
-          'all zones recovered after the kill': 'recovery',
-          'operations run in the whole pass': 'run',
-          ...same('lost', 'run twice', 'overlapping'),
-        },
-      ),
-    ],
+      'Then one process of each kind is killed and restarted, and a zone has recovered once it has run two more operations. ' +
+      'An operation is lost if it failed, is missing, or was passed over in its queue. Most are still queued at the end, unless `LOAD_DRAIN=1` is set.\n\n' +
+      'Both cores are saturated, and the Temporal servers and PostgreSQL take about 60 % of them. That bounds the rates. ' +
+      'A saturated Temporal server sometimes loses a task, which then waits for its 30 s heartbeat timeout, like the tasks of a killed worker.',
+    tables: [columnPerGroup({ '100 operations': '100', '1,000': '1000' }, LOAD_ROWS)],
+  },
+  'large-load': {
+    method:
+      'The method of [load](#load), with 10,000 operations. One pass takes an hour, so use `--repeat 1`. ' +
+      'Each queued operation [checks its request](decisions/0005-admission-by-lease-and-fence.md#long-queues) every 30 minutes, which adds 5.6 queries a second at this size. They compete with the other work for the two cores, so the rates are lower than at 1,000.',
+    tables: [columnPerGroup({ '10,000 operations': '10000' }, LOAD_ROWS)],
   },
 };
 

@@ -1,7 +1,7 @@
 /**
- * Many open operations on a Temporal cluster. One pass grows one population through the sizes, and kills a worker at the last.
+ * Many open operations on a Temporal cluster. One pass grows one population through the sizes, and kills workers at each.
  *
- * `LOAD_SIZES=100,1000` selects the sizes. `LOAD_DRAIN=1` then runs every open operation to its end.
+ * `LOAD_SIZES=100,1000` selects other sizes. `LOAD_DRAIN=1` then runs every open operation to its end.
  */
 import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { status } from '@grpc/grpc-js';
@@ -29,8 +29,13 @@ const NAMESPACE = 'load';
 const BUCKET = 'load-store';
 const COMMON_INPUT = { environment: 'load', onFailure: 'roll-back', bucket: BUCKET };
 const BACKUP_EVERY_MS = 5_000;
-/** The number of clients. Each starts its next operation once the previous one has requested its lock. */
-const CLIENTS = 32;
+/**
+ * The number of clients. Each starts its next operation once the previous one has requested its lock. More are no faster
+ * on two cores: Temporal then misses its internal deadlines, and each task that it loses waits for a 30 s timeout.
+ */
+const CLIENTS = 8;
+/** An operation checks its request 20 s after it has queued. That is part of queueing, not of admission. */
+const FIRST_CHECK_MS = 25_000;
 /** Each rate is measured over this many operations. */
 const SAMPLE = 96;
 const PROGRESS_EVERY_MS = 20_000;
@@ -43,17 +48,23 @@ const DEFAULT_TIMEOUTS = {
   ZONEWRIGHT_LONGEST_REQUEST_MS: '60000',
 };
 
-export const load: Bench = {
-  name: 'load',
-  what: `Open operations over ${ZONES} zones on a Temporal cluster, while a Temporal worker is killed`,
-  async run({ repeat, say }) {
-    const sizes = readSizes(process.env['LOAD_SIZES'] ?? '100,1000,10000');
-    const figures = new Measurements();
-    for (let round = 0; round < repeat; round++)
-      await withControlPlane((plane) => new Pass(plane, figures, say).run(sizes));
-    return figures.all();
-  },
-};
+export const load = loadBench('load', '100,1000');
+/** A benchmark of its own, because one pass takes an hour on two cores. */
+export const largeLoad = loadBench('large-load', '10000');
+
+function loadBench(name: string, defaultSizes: string): Bench {
+  return {
+    name,
+    what: `Open operations over ${ZONES} zones on a Temporal cluster, while a Temporal worker is killed`,
+    async run({ repeat, say }) {
+      const sizes = readSizes(process.env['LOAD_SIZES'] ?? defaultSizes);
+      const figures = new Measurements();
+      for (let round = 0; round < repeat; round++)
+        await withControlPlane((plane) => new Pass(plane, figures, say).run(sizes));
+      return figures.all();
+    },
+  };
+}
 
 function readSizes(text: string): number[] {
   const sizes = text.split(',').map(Number);
@@ -145,19 +156,21 @@ class Pass {
         const from = Date.now();
         const finish = this.#startRate('queued');
         finish(await this.#grow(size));
-        // At least one backup is due while all of them are open.
-        await sleep(BACKUP_EVERY_MS);
+        await sleep(FIRST_CHECK_MS);
         await this.#admit();
-        if (size !== sizes.at(-1)) log.holdZones();
+        log.holdZones();
         const delays = await backupDelays(client, from, Date.now());
         await schedule.pause();
         this.#add('backup delay, median', median(delays), 's', 5);
         this.#add('backup delay, longest', Math.max(...delays), 's', 5);
-        if (size === sizes.at(-1)) await this.#killWorker();
+        await this.#killWorker();
+        if (size === sizes.at(-1) && process.env['LOAD_DRAIN'] === '1')
+          await this.#waitUntil('all operations have run', () => log.ran.size === this.#started.length);
+        log.holdZones();
         this.#readMemory();
         for (const kind of KINDS) this.#add(`memory, ${kind}`, this.#peakMiB[kind], 'MiB', 1024);
+        await this.#audit();
       }
-      await this.#audit();
     } finally {
       clearInterval(progress);
     }
@@ -210,7 +223,7 @@ class Pass {
   /** Lets the zones work through their queues. The first operation of each zone holds its lock already. */
   async #admit(): Promise<void> {
     const { log } = this.#plane;
-    const count = Math.min(SAMPLE, Math.floor(this.#size / 2));
+    const count = Math.min(SAMPLE, Math.floor(this.#size / 3));
     const wanted = log.ran.size + ZONES + count;
     log.releaseZones();
     await this.#waitUntil('the lock holders have run', () => log.ran.size >= wanted - count);
@@ -224,6 +237,9 @@ class Pass {
     const { log, replicas } = this.#plane;
     const workers = workersOf(replicas[0]);
     this.#readMemory();
+    const resumed = log.ran.size + ZONES / 2;
+    log.releaseZones();
+    await this.#waitUntil('the zones are running operations', () => log.ran.size >= resumed);
     await Promise.all(workers.map((worker) => worker.kill()));
     const [from, before] = [Date.now(), new Set(log.ran)];
     this.#say('killed one worker of each kind');
@@ -241,9 +257,6 @@ class Pass {
   /** Counts as lost each operation that was passed over in its queue, or is neither open nor completed after its mutation. */
   async #audit(): Promise<void> {
     const { client, log } = this.#plane;
-    if (process.env['LOAD_DRAIN'] === '1')
-      await this.#waitUntil('all operations have run', () => log.ran.size === this.#started.length);
-    log.holdZones();
     const open = new Set<string>();
     const query = 'WorkflowType = "LabelNode" AND ExecutionStatus = "Running"';
     for await (const { workflowId } of client.workflow.list({ query })) open.add(workflowId);
