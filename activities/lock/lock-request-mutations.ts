@@ -14,7 +14,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { sendHeartbeat } from '../runtime/heartbeat.ts';
+import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
 
 /** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */
@@ -128,7 +128,7 @@ const isBehindFront = ({ inLine, position = 0 }: QueuePosition): boolean =>
   inLine && position >= FRONT_LENGTH;
 
 const lastNotifiedHolder = (): string | undefined =>
-  (Context.current().info.heartbeatDetails as { by?: string } | undefined)?.by;
+  (lastHeartbeatDetails() as { by?: string } | undefined)?.by;
 
 /** Tells a queued operation about a new lock holder. The lock manager only notifies the front of the queue. */
 async function notifyHolderChange(
