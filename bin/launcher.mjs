@@ -95,8 +95,10 @@ async function cachedNode() {
   process.stderr.write(`zonewright does not run on Node ${process.versions.node}; obtaining Node 24 …\n`);
   try {
     if (IS_CHECKOUT) module.register('./typescript-hooks.mjs', import.meta.url);
-    const { obtainNode } = await import(pathToFileURL(moduleFile('toolchain/runtime-node.ts')).href);
-    const node = await obtainNode();
+    const { obtainNodeJsExecutable } = await import(
+      pathToFileURL(moduleFile('toolchain/runtime-node.ts')).href
+    );
+    const node = await obtainNodeJsExecutable();
     if (!isSupported(versionOf(node)))
       throw new Error(`"${node}" does not run, or is not a supported version`);
     mkdirSync(dirname(record), { recursive: true });

@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
+import { obtainNodeJsExecutable } from '../../toolchain/runtime-node.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const launcher = (await import(join(ROOT, 'bin/launcher.mjs'))) as {
@@ -62,14 +63,17 @@ function installByHand(): void {
 const fakeNode = (version: string, body: string): string =>
   script('other/node', `[ "$1" = --version ] && echo ${version} && exit\n${body}`);
 
-/** Makes the real Node report version 20, and gives the checkout an `obtainNode` with this body. */
+/**
+ * Makes the real Node report version 20, and replaces the function that obtains another Node. The replacement takes
+ * its name from the real function, because the type checker does not see the launcher's import.
+ */
 function pretendNode20(obtainBody: string): void {
   const preload = write('old.cjs', `Object.defineProperty(process, 'version', { value: 'v20.20.2' });`);
   env['NODE_OPTIONS'] = `--require "${preload}" --no-experimental-strip-types`;
   write(
     'toolchain/runtime-node.ts',
     `import { appendFileSync } from 'node:fs';
-     export async function obtainNode(): Promise<string> {
+     export async function ${obtainNodeJsExecutable.name}(): Promise<string> {
        appendFileSync(import.meta.dirname + '/calls', 'call\\n');
        ${obtainBody}
      }`,
