@@ -3,7 +3,6 @@ import { InvalidInput, ZonewrightError, type InputIssue } from '../../errors.ts'
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { ownProperty } from '../../input/parse.ts';
-import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { initialZoneLayout } from '../layout/layout.ts';
 import { selectorForMachineResources, machineStepIdPrefix } from '../layout/machine-names.ts';
@@ -35,6 +34,7 @@ import {
   type SecretsEncryptionPlan,
 } from './encrypt-secrets.ts';
 import { diffBackups, type BackupsChange } from './backup-settings.ts';
+import { unchangeableIssues } from './changeable.ts';
 import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
@@ -259,34 +259,6 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
 
-type Section = 'border' | 'director' | 'api' | 'hosts' | 'kubernetes';
-
-/** A key of the zone file, such as `tags` or `border.count`. */
-type SpecPath =
-  keyof ZoneSpec | { [S in Section]: `${S}.${keyof NonNullable<ZoneSpec[S]> & string}` }[Section];
-
-const MACHINE_KEYS = ['count', 'instanceType', 'rootVolume', ...INSTANCE_OPTION_NAMES] as const;
-
-/** The zone file keys that can be changed in an existing zone. */
-const CHANGEABLE: readonly string[] = [
-  'workers',
-  'selfReplace',
-  'backups',
-  'image',
-  ...MACHINE_KEYS.flatMap((key) => [`border.${key}`, `director.${key}`] as const),
-  'director.etcdQuotaGib',
-  'border.publicPorts',
-  'border.sshFrom',
-  'border.spot',
-  'labels',
-  'tags',
-  'api.from',
-  'hosts.proxy',
-  'hosts.packages',
-  'hostVolumes',
-  'kubernetes.encryptSecrets',
-] satisfies SpecPath[];
-
 /**
  * Plans the changes that make a zone match a new spec. It compares the spec with each resource in the manifest, so a
  * rerun finishes an interrupted update. Directors change before worker nodes, because a kubelet must not be newer than
@@ -330,7 +302,7 @@ export function planUpdate(
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
-  const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
+  const isWatchUnchanged = isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups);
   const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption }));
@@ -379,18 +351,3 @@ export const summarizeUpdatePlan = ({
     ...(remove === undefined ? {} : { remove: remove.machine }),
   })),
 });
-
-type Fields = Readonly<Record<string, unknown>>;
-
-function unchangeableIssues(zone: string, before: Fields, wanted: Fields, above = ''): InputIssue[] {
-  return [...new Set([...Object.keys(before), ...Object.keys(wanted)])].flatMap((name) => {
-    const [path, had, value] = [above + name, before[name], wanted[name]];
-    if (CHANGEABLE.includes(path) || textOf(had) === textOf(value)) return [];
-    if (had && value && CHANGEABLE.some((one) => one.startsWith(`${path}.`)))
-      return unchangeableIssues(zone, had as Fields, value as Fields, `${path}.`);
-    const expected = `${textOf(had)}, the current value in zone "${zone}": only machines, ports, labels and tags can be changed; use "zonewright zone upgrade" for anything else`;
-    return [{ path, value, expected }];
-  });
-}
-
-const textOf = (value: unknown): string => canonicalJson(value ?? null);
