@@ -15,6 +15,7 @@ import {
   type ZoneState,
 } from '../../domain/zone/state/manifest.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
+import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords, whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
@@ -99,7 +100,7 @@ export const manifestMutations = (
     'manifest.specify': asActivity(
       'write the manifest',
       ({ spec, imageId, ...input }: ManifestChange & Pick<ZoneManifest, 'spec' | 'imageId'>) =>
-        change(input, (manifest) => ({ ...manifest, spec, imageId, updatedAt: input.at })),
+        change(input, (manifest) => ({ ...withSettings(manifest, { spec }), imageId, updatedAt: input.at })),
     ),
 
     /** Records the result of a migration in the manifest. */

@@ -23,6 +23,7 @@ import {
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
+import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
@@ -68,7 +69,7 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     world.manifest = { ...withZoneState(manifestOf(world), state, at), operation };
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
-    change(world, operation, (manifest) => ({ ...manifest, spec, imageId })),
+    change(world, operation, (manifest) => ({ ...withSettings(manifest, { spec }), imageId })),
   'manifest.encryption': ({ secretsEncryption, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
   'manifest.migrate': (input, world) =>

@@ -2,6 +2,7 @@
 import { isEqualJson } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { parseMachineName } from './machine-names.ts';
+import { outdatedConfigKeys } from './former-settings.ts';
 import { planMachineInSlot } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
@@ -71,12 +72,17 @@ export function hasPoolLabels(next: ZoneManifest, machine: string, pool: number)
 export const workerNodeNames = (manifest: ZoneManifest): string[] =>
   machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'worker');
 
-/** Whether a machine's image, type, volumes and options match the spec. Ignores labels, which change in place. */
+/**
+ * Whether a machine's image, type, volumes, options and configuration match the spec. Ignores labels, which change in
+ * place.
+ */
 export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0): boolean {
   const { spec, imageId } = next;
   const actual = planOfInstance(next, machine);
-  if (actual === undefined || instanceIdOfMachine(next, machine) === undefined) return false;
+  const instanceId = instanceIdOfMachine(next, machine);
+  if (actual === undefined || instanceId === undefined) return false;
   const { role = 'worker', slot = 0 } = parseMachineName(machine) ?? {};
+  if (outdatedConfigKeys(next, role, instanceId).length > 0) return false;
   const wanted = planMachineInSlot(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
   if (nodeAcceptsPods(labels) !== nodeAcceptsPods(nodeLabelsInManifest(machine, next.made))) return false;

@@ -4,6 +4,7 @@ import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { ownProperty } from '../../input/parse.ts';
 import { maxDirectors } from '../layout/addresses.ts';
+import { withSettings } from '../layout/former-settings.ts';
 import { initialZoneLayout } from '../layout/layout.ts';
 import { selectorForMachineResources, machineStepIdPrefix } from '../layout/machine-names.ts';
 import {
@@ -295,7 +296,7 @@ export function planUpdate(
   const encryption = planSecretsEncryption(manifest, spec);
   const withKey = [...then.made, ...(encryption?.key ?? []).map((step) => placeholderEntry(manifest, step))];
   const directors = planDirectorOrBorderChanges(
-    { ...then, made: withKey, spec, imageId },
+    { ...withSettings(then, { spec }), made: withKey, imageId },
     'director',
     userDataOf,
   );

@@ -53,6 +53,16 @@ export const zoneManifestSchema = z.object({
   bootstrapped: z.literal(true).optional(),
   /** Progress of turning on `kubernetes.encryptSecrets`. Absent if the zone was created with it, or lacks it. */
   secretsEncryption: z.enum(['started', 'finished']).optional(),
+  /** Earlier settings of the zone, each with the instances that still run with them. Absent if there are none. */
+  formerSettings: z
+    .array(
+      z.object({
+        spec: existingZoneSpecSchema,
+        temporal: zoneFactsSchema.shape.temporal,
+        instances: z.array(z.string()),
+      }),
+    )
+    .optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
   state: z.enum(ZONE_STATES),

@@ -1,0 +1,91 @@
+/**
+ * Finds the machines that still run with earlier settings of their zone. A machine reads its configuration only from its
+ * user data, so it must be replaced to get new settings.
+ *
+ * Both the earlier and the current configuration are rendered by this release. Comparing with a machine's real user data
+ * would also replace the machines that an earlier release merely rendered differently.
+ */
+import { isEqualJson } from '../../hash.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
+import type { ZoneSpec } from '../spec/spec.ts';
+import type { ZoneManifest } from '../state/manifest.ts';
+import type { ZoneFacts } from './facts.ts';
+import { planMachineInSlot, zoneLayoutWithMachines } from './layout.ts';
+import { machineConfig } from './machine-config.ts';
+import { parseMachineName } from './machine-names.ts';
+
+/** What the configuration of a machine is rendered from, besides the facts that never change. */
+export interface MachineSettings {
+  readonly spec: ZoneSpec;
+  readonly temporal: ZoneFacts['temporal'];
+}
+
+/**
+ * Returns the manifest with new settings. It records the earlier settings of each machine that the change concerns, and
+ * forgets those of machines that are gone or up to date again.
+ */
+export function withSettings(manifest: ZoneManifest, change: Partial<MachineSettings>): ZoneManifest {
+  const { formerSettings = [], ...rest } = manifest;
+  const { facts } = manifest;
+  const spec = change.spec ?? manifest.spec;
+  if (facts === undefined) return { ...manifest, spec };
+  const next = { ...rest, spec, facts: { ...facts, temporal: change.temporal ?? facts.temporal } };
+  const roles = rolesByInstance(manifest);
+  const listed = new Set(formerSettings.flatMap(({ instances }) => instances));
+  const others = [...roles.keys()].filter((id) => !listed.has(id));
+  const all = [...formerSettings, { spec: manifest.spec, temporal: facts.temporal, instances: others }];
+  const outdated = all.flatMap((former) => {
+    const concerned = MACHINE_ROLES.filter((role) => differingKeys(next, role, former).length > 0);
+    const instances = former.instances.filter((id) => concerned.some((role) => role === roles.get(id)));
+    return instances.length === 0 ? [] : [{ ...former, instances }];
+  });
+  return outdated.length === 0 ? next : { ...next, formerSettings: outdated };
+}
+
+/** The keys of `machine.json` in which a machine differs from the zone's settings, such as `https`. Empty if none. */
+export function outdatedConfigKeys(
+  manifest: ZoneManifest,
+  role: MachineRole,
+  instanceId: string | undefined,
+): string[] {
+  const former = manifest.formerSettings?.find(({ instances }) => instances.includes(instanceId ?? ''));
+  return former === undefined ? [] : differingKeys(manifest, role, former);
+}
+
+/** The earlier settings that machines of a role still run with. */
+export function formerSettingsOfRole(manifest: ZoneManifest, role: MachineRole): MachineSettings[] {
+  const roles = rolesByInstance(manifest);
+  return (manifest.formerSettings ?? []).filter(({ instances }) =>
+    instances.some((id) => roles.get(id) === role),
+  );
+}
+
+const rolesByInstance = ({ made }: ZoneManifest): Map<string, MachineRole> =>
+  new Map(
+    made.flatMap(({ step, ref }) => {
+      const role = parseMachineName(/^machines\/([^/]+)\/instance$/.exec(step)?.[1] ?? '')?.role;
+      return role === undefined || ref === undefined ? [] : [[ref.id, role] as const];
+    }),
+  );
+
+function differingKeys({ spec, facts }: ZoneManifest, role: MachineRole, former: MachineSettings): string[] {
+  if (facts === undefined) return [];
+  // Both sides get the same machine, because `machineMatchesSpec` compares hardware and disks itself.
+  const machine = planMachineInSlot(spec, role, 0);
+  const render = (settings: MachineSettings): Readonly<Record<string, unknown>> => {
+    const layout = zoneLayoutWithMachines(settings.spec, { ...facts, temporal: settings.temporal }, [
+      machine,
+    ]);
+    const { cluster, ...config } = machineConfig(layout, machine);
+    // The image determines the versions that a machine runs.
+    return { ...config, ...cluster, versions: undefined };
+  };
+  const [before, now] = [render(former), render({ spec, temporal: facts.temporal })];
+  const keys = Object.keys({ ...before, ...now }).filter(
+    (key) => !isEqualJson(before[key] ?? null, now[key] ?? null),
+  );
+  // A node's router fetches the services CA once, at boot, and its IAM role allows that only in a zone with `https`.
+  const lacksServicesCa =
+    role === 'worker' && spec.router === 'every-node' && spec.https && !former.spec.https;
+  return lacksServicesCa ? [...keys, 'https'] : keys;
+}
