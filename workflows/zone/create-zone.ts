@@ -15,7 +15,6 @@ import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { dependenciesOf, requireOutput, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
-import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import type {
@@ -37,6 +36,7 @@ import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/
 import { applyPlan } from '../runtime/steps.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
 import { createManifestWriter } from '../manifest/manifest.ts';
+import { applyResources } from '../manifest/apply-resources.ts';
 import { applyBackupsChange } from '../manifest/backup-settings.ts';
 
 export interface CreateZoneResult {
@@ -215,49 +215,10 @@ async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: StepO
     ),
   );
   // Apply the initial resources first, so that the test pod runs under the zone's own network policies.
-  await applyInitialResources(operation, plan);
+  await applyResources(operation, plan, plan.resources ?? []);
   const names = Object.keys(gate?.publicNames ?? {});
   const probe = { name: `health-${hash.slice(0, 8)}`, names };
   const answered = await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone });
   await operation.mutate['pod.remove']({ name: probe.name }, 'deleting the test pod', zone);
   return answered;
-}
-
-/** Applies the zone file's initial resources in order, and waits until each is ready. */
-async function applyInitialResources(operation: Operation, plan: ZonePlan): Promise<void> {
-  const { zone, bucket, resources = [] } = plan;
-  for (const { name, digest, stages } of resources) {
-    const until = { what: `${name} to be ready`, giveUpMs: 20 * MINUTE, progressMs: 5 * MINUTE, zone };
-    const byReference = async (count: number) => {
-      for (let stage = 0; stage < count; stage++) {
-        const ref = { bucket, digest, stage };
-        const { awaited } = await operation.mutate['resources.apply'](ref, `applying ${name}`, zone);
-        if (awaited > 0) await operation.waitFor['resources.ready'](ref, until);
-      }
-    };
-    // Passes the objects in activity payloads, for borders that run release 0.2.0 and for that release's histories.
-    const inline = async () => {
-      const objects = await applyInline(operation, { zone, bucket, name, digest });
-      if (objects.length > 0) await operation.waitFor['objects.ready']({ objects }, until);
-    };
-    const body = stages === undefined ? inline : () => byReference(stages);
-    await operation.asStep(`resources/${name}`, body, `applying ${name}`);
-  }
-}
-
-/** Applies a set of Kubernetes objects page by page. Returns the objects whose readiness must be waited for. */
-async function applyInline(
-  operation: Operation,
-  { zone, bucket, name, digest }: { zone: string; bucket: string; name: string; digest: string },
-): Promise<ObjectRef[]> {
-  const awaited: ObjectRef[] = [];
-  for (let from: number | undefined = 0; from !== undefined;) {
-    const page: { namespace: string; objects: readonly string[]; next?: number } = await operation.read[
-      'resources.page'
-    ]({ bucket, digest, from }, `reading ${name}`);
-    const { next, ...objects } = page;
-    awaited.push(...(await operation.mutate['objects.apply'](objects, `applying ${name}`, zone)));
-    from = next;
-  }
-  return awaited;
 }
