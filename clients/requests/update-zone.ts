@@ -1,6 +1,6 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { inheritEncryptSecrets, withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
+import { withKubernetesDefaults, withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
@@ -39,9 +39,9 @@ export async function prepareUpdateZone(
   const { context, tool: resolveTool, progress: onProgress } = sources;
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);
-  const spec = inheritEncryptSecrets(
-    manifest.spec,
+  const spec = withKubernetesDefaults(
     prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress),
+    manifest.spec.kubernetes,
   );
   await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
@@ -59,7 +59,7 @@ export async function prepareUpdateZone(
     const joins = update.moves.flatMap(({ join = [] }) => join);
     await assertImageAndInstanceTypesAvailable(
       aws,
-      { ...manifest, spec: withEncryptSecrets(manifest.spec, spec.kubernetes.encryptSecrets), imageId },
+      { ...manifest, spec: withKubernetesSettings(manifest.spec, spec.kubernetes), imageId },
       joins,
       found,
     );

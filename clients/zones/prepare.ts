@@ -10,7 +10,7 @@ import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
-import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
+import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
@@ -81,10 +81,9 @@ export async function prepareZone(
     checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
     resolveZoneImage(context, aws, read, file, options),
   ]);
-  const spec = withEncryptSecrets(
-    given,
-    given.kubernetes.encryptSecrets ?? (encryptsSecrets ? true : undefined),
-  );
+  const spec = withKubernetesDefaults(given, {
+    encryptSecrets: encryptsSecrets || undefined,
+  });
   const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);

@@ -7,6 +7,7 @@
  */
 import { isEqualJson } from '../../hash.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
+import { withKubernetesDefaults } from '../spec/new-zone-defaults.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
 import type { ZoneFacts } from './facts.ts';
@@ -27,7 +28,7 @@ export interface MachineSettings {
 export function withSettings(manifest: ZoneManifest, change: Partial<MachineSettings>): ZoneManifest {
   const { formerSettings = [], ...rest } = manifest;
   const { facts } = manifest;
-  const spec = change.spec ?? manifest.spec;
+  const spec = withKubernetesDefaults(change.spec ?? manifest.spec, manifest.spec.kubernetes);
   if (facts === undefined) return { ...manifest, spec };
   const next = { ...rest, spec, facts: { ...facts, temporal: change.temporal ?? facts.temporal } };
   const roles = rolesByInstance(manifest);

@@ -21,10 +21,6 @@ export interface SecretsEncryptionPlan {
 export const withEncryptSecrets = (spec: ZoneSpec, encryptSecrets: boolean | undefined): ZoneSpec =>
   encryptSecrets === undefined ? spec : { ...spec, kubernetes: { ...spec.kubernetes, encryptSecrets } };
 
-/** A zone file without `kubernetes.encryptSecrets` leaves the setting of an existing zone as it is. */
-export const inheritEncryptSecrets = (stored: ZoneSpec, wanted: ZoneSpec): ZoneSpec =>
-  withEncryptSecrets(wanted, wanted.kubernetes.encryptSecrets ?? stored.kubernetes.encryptSecrets);
-
 export function encryptionTurnedOffIssues({ zone, spec }: ZoneManifest, wanted: ZoneSpec): InputIssue[] {
   if (spec.kubernetes.encryptSecrets !== true || wanted.kubernetes.encryptSecrets !== false) return [];
   const expected = `true: zone "${zone}" encrypts its Secrets, and that cannot be turned off`;

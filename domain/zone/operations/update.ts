@@ -14,6 +14,7 @@ import {
   workerNodeNames,
 } from '../layout/pools.ts';
 import { formatAutoReplaceSettings } from '../spec/machine-fields.ts';
+import { withKubernetesDefaults } from '../spec/new-zone-defaults.ts';
 import { labelsForSchedulingGroups } from '../spec/node-labels.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { diffTags, type TagChanges, type Tags } from '../spec/tags.ts';
@@ -30,7 +31,6 @@ import { securityGroupSteps } from '../steps/security-groups.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
 import {
   encryptionTurnedOffIssues,
-  inheritEncryptSecrets,
   planSecretsEncryption,
   type SecretsEncryptionPlan,
 } from './encrypt-secrets.ts';
@@ -275,7 +275,7 @@ export function planUpdate(
 ): UpdatePlan {
   assertZoneActive(manifest);
   const { zone, domain, facts, made } = manifest;
-  const spec = inheritEncryptSecrets(manifest.spec, given);
+  const spec = withKubernetesDefaults(given, manifest.spec.kubernetes);
   const issues = [
     ...encryptionTurnedOffIssues(manifest, spec),
     ...unchangeableIssues(zone, manifest.spec, spec),
