@@ -14,34 +14,55 @@ import type { BalancerListener, TargetState } from './model.ts';
 const CHECK_MS = 4_000;
 const servers = new Map<number, Server>();
 /** Keyed by `address:port`. */
-const targets = new Map<
-  string,
-  { readonly host: string; readonly port: number; readonly targetPort: number; state: TargetState }
->();
+const targets = new Map<string, Target>();
+let listeners: readonly BalancerListener[] = [];
+
+interface Target {
+  readonly host: string;
+  readonly port: number;
+  readonly targetPort: number;
+  state: TargetState;
+  /** True while the target is unhealthy and did not accept the connection of its latest TCP health check. */
+  isDown: boolean;
+}
 
 process.on('disconnect', () => process.exit());
 process.on('message', (ports: readonly BalancerListener[]) => {
+  listeners = ports;
+  for (const [name, { host, port }] of targets)
+    if (!ports.some((one) => one.port === port && one.targets.includes(host))) targets.delete(name);
+  for (const one of ports)
+    for (const host of one.targets) if (!targets.has(`${host}:${one.port}`)) void keepChecking(host, one);
+  updateServers();
+  reportStates();
+});
+
+const targetsOf = (listener: number | undefined): Target[] =>
+  [...targets.values()].filter(({ port }) => port === listener);
+
+/**
+ * An NLB passes the TCP handshake on to a target, so a client cannot connect if all targets are down. This process
+ * completes the handshake itself, and must stop listening for a Route 53 health check to fail in that case.
+ */
+function updateServers(): void {
+  const open = listeners
+    .map(({ port }) => port)
+    .filter((port) => targetsOf(port).some(({ isDown }) => !isDown));
   for (const [port, server] of servers) {
-    if (ports.some((one) => one.port === port)) continue;
+    if (open.includes(port)) continue;
     server.close();
     servers.delete(port);
   }
-  for (const [name, { host, port }] of targets)
-    if (!ports.some((one) => one.port === port && one.targets.includes(host))) targets.delete(name);
-  for (const one of ports) {
-    if (!servers.has(one.port))
-      servers.set(one.port, createServer({ allowHalfOpen: true }, forward).listen(one.port, '0.0.0.0'));
-    for (const host of one.targets) if (!targets.has(`${host}:${one.port}`)) void keepChecking(host, one);
-  }
-  reportStates();
-});
+  for (const port of open.filter((one) => !servers.has(one)))
+    servers.set(port, createServer({ allowHalfOpen: true }, forward).listen(port, '0.0.0.0'));
+}
 
 function reportStates(): void {
   process.send?.(Object.fromEntries([...targets].map(([name, { state }]) => [name, state])));
 }
 
 function forward(client: Socket): void {
-  const all = [...targets.values()].filter(({ port }) => port === client.localPort);
+  const all = targetsOf(client.localPort);
   const healthy = all.filter(({ state }) => state === 'healthy');
   const choices = healthy.length > 0 ? healthy : all;
   if (choices.length === 0) return void client.resetAndDestroy();
@@ -52,7 +73,8 @@ function forward(client: Socket): void {
 
 async function keepChecking(host: string, checked: BalancerListener): Promise<void> {
   const { port, targetPort, intervalSeconds, threshold } = checked;
-  const [name, target] = [`${host}:${port}`, { host, port, targetPort, state: 'initial' as TargetState }];
+  const name = `${host}:${port}`;
+  const target: Target = { host, port, targetPort, state: 'initial', isDown: false };
   targets.set(name, target);
   for (let mismatches = 0; targets.get(name) === target;) {
     const next = sleep(intervalSeconds * 1_000);
@@ -60,6 +82,9 @@ async function keepChecking(host: string, checked: BalancerListener): Promise<vo
     mismatches = observed === target.state ? 0 : mismatches + 1;
     if (mismatches >= threshold || (target.state === 'initial' && observed === 'healthy'))
       [target.state, mismatches] = [observed, 0];
+    target.isDown =
+      checked.healthPath === undefined && observed === 'unhealthy' && target.state === 'unhealthy';
+    updateServers();
     reportStates();
     await next;
   }
