@@ -2,10 +2,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { createServer, request } from 'node:http';
-import { createServer as createTlsServer } from 'node:https';
-import type { AddressInfo, Socket } from 'node:net';
-import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { CreateHostedZoneCommand, ListResourceRecordSetsCommand } from '@aws-sdk/client-route-53';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
@@ -17,8 +14,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { ADMIN, REGION, startAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 import { createServerKeyPair, TestAcme } from './acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
-
-const ROUTE53 = 'route53.amazonaws.com';
+import { ROUTE53_HOST, startRoute53Proxy } from './route53-proxy.ts';
 
 test(
   'a wildcard certificate is issued and the challenge record is removed',
@@ -45,27 +41,12 @@ test(
     const acme = await TestAcme.start({ files, httpPort: await findFreeLocalPort(), seconds: 6_000, names });
     t.after(() => acme.stop());
 
-    // lego has no endpoint setting for Route 53, so intercept the real host name with an HTTPS proxy.
     const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     files.write({ path: '/roots.pem', text: authority.certificatePem });
-    const route53 = createTlsServer(
-      await createServerKeyPair(files, authority, [ROUTE53]),
-      (asked, response) => {
-        const { method, url, headers } = asked;
-        const passed = request(`${front.url}${url}`, { method, headers }, (answer) => {
-          response.writeHead(answer.statusCode ?? 502, answer.headers);
-          answer.pipe(response);
-        });
-        asked.pipe(passed);
-      },
+    const proxy = await startRoute53Proxy(
+      front.url,
+      await createServerKeyPair(files, authority, [ROUTE53_HOST]),
     );
-    const proxy = createServer();
-    proxy.on('connect', ({ url }, socket: Socket) => {
-      assert.equal(url, `${ROUTE53}:443`);
-      socket.write('HTTP/1.1 200 OK\r\n\r\n');
-      route53.emit('connection', socket);
-    });
-    await once(proxy.listen(0, '127.0.0.1'), 'listening');
     t.after(() => proxy.close());
     const env = {
       HTTPS_PROXY: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
