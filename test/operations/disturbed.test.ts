@@ -11,7 +11,7 @@ import { isExhaustive, onlyIfSampled } from '../sampling.ts';
 import { faultsOf, FAILURE_MODES, type FailureMode } from './harness/call-faults.ts';
 import { ReferenceRun } from './harness/reference-run.ts';
 import { drawnPoints } from './harness/killed-runs.ts';
-import { possibleKillPoints } from './harness/kill-points.ts';
+import { KILL_ROUNDS, killPointsOfRound } from './harness/kill-points.ts';
 import { resetAccount } from './harness/reset-account.ts';
 import type { Phase } from './harness/run.ts';
 import { problems, withWorker } from './harness/scenario.ts';
@@ -20,8 +20,6 @@ import { creationsOf, undo } from './harness/undo-on-nothing.ts';
 import { zoneWorkerIdentities } from './harness/zone-hosts.ts';
 import { zoneIdentity } from './harness/zone-identity.ts';
 
-/** Each possible kill point is used in one of this many runs. */
-const KILL_ROUNDS = 5;
 const EXHAUSTIVE = onlyIfSampled(isExhaustive);
 
 suite('disturbed operations', () => {
@@ -75,15 +73,9 @@ suite('disturbed operations', () => {
 
   for (let round = 0; round < KILL_ROUNDS; round++) {
     test(`workers are killed at every ${KILL_ROUNDS}th point from ${round + 1} on`, EXHAUSTIVE, async (t) => {
-      const killPoints = new Map<string, readonly number[]>();
-      for (const { type, workflowId } of chain.reference.flatMap(({ ended }) => ended))
-        killPoints.set(type, await possibleKillPoints(chain.lab.temporal, workflowId));
-      t.diagnostic([...killPoints].map(([type, all]) => `${type}: ${all.length} points`).join(', '));
-      assert.ok([...killPoints.values()].every((all) => all.length > KILL_ROUNDS));
-      await chain.killed(
-        (text) => t.diagnostic(text),
-        ({ type }) => (killPoints.get(type) ?? []).filter((_, n) => n % KILL_ROUNDS === round),
-      );
+      const pointsOf = await killPointsOfRound(chain.lab.temporal, chain.reference, round);
+      assert.ok(SCENARIO_TYPES.every((type) => pointsOf({ type }).length > (round === 0 ? 1 : 0)));
+      await chain.killed((text) => t.diagnostic(text), pointsOf);
     });
   }
 

@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { REFERENCE, referenceText } from '../../docs/operations/generate.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { PARENT_OPERATIONS } from '../operations/harness/parent-operations.ts';
 import { SCENARIO_TYPES } from '../operations/harness/scenarios.ts';
 import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
 import { PRESENT, recordedHistories } from '../replay/histories.ts';
@@ -15,12 +16,9 @@ const folder = join(import.meta.dirname, '../../docs/operations');
 /** The title of each page names the operations that it describes. */
 const pages = globSync('*.md', { cwd: folder }).map((file) => readFileSync(join(folder, file), 'utf8'));
 
-/** Operations that only run child operations, which the harness covers. `upgrade.test.ts` and `recovery.test.ts` in `test/zone` kill their workers. */
-const PARENT_OPERATIONS: readonly OperationType[] = ['UpgradeZone', 'RecoverZone', 'RecoveryDrill'];
-
 test('the fault injection harness covers every operation', () => {
   const disturbed = new Set([
-    ...PARENT_OPERATIONS,
+    ...Object.keys(PARENT_OPERATIONS),
     ...SCENARIO_TYPES,
     ...[...ZONE_ROWS, ...WORKER_ROWS, ...DIRECTOR_ROWS].flatMap(({ steps }) => steps.map(({ type }) => type)),
   ]);

@@ -6,10 +6,11 @@ import { bringSandboxUp } from '../../../sandbox/up.ts';
 import { sharedZone, ZONE } from '../../zone/shared-zone.ts';
 import { runAborted } from './abort.ts';
 import { faultsOf } from './call-faults.ts';
-import { planKills } from './killed-runs.ts';
+import { KILL_ROUNDS, killPointsOfRound } from './kill-points.ts';
+import { drawnPoints, planKills } from './killed-runs.ts';
 import { drawPoints } from '../../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './laboratory.ts';
-import type { Phase } from './run.ts';
+import type { Ended, Phase } from './run.ts';
 import { problems, runScenario, type Mode } from './scenario.ts';
 import { zoneWorkerIdentities } from './zone-hosts.ts';
 import { zoneIdentity } from './zone-identity.ts';
@@ -20,7 +21,7 @@ type Log = (text: string) => void;
 const ABORTED = 'aborted, then run';
 const ZONE_MODES = {
   'activities run twice, calls fail': (zone, row) => zone.repeated(row),
-  'workers are killed': (zone, row, log) => zone.killed(row, log),
+  'workers are killed at every point': (zone, row, log) => zone.killedAtEveryPoint(row, log),
   'all at once': (zone, row, log) => zone.atOnce(row, log),
   [ABORTED]: (zone, row, log) => zone.aborted(row, log),
 } as const satisfies Record<string, (zone: DisturbedZone, row: ZoneRow, log: Log) => Promise<unknown>>;
@@ -79,9 +80,14 @@ export class DisturbedZone {
     await this.#borderRanTwice(reference, phases);
   }
 
-  async killed(row: ZoneRow, log: Log, mode: Mode = {}): Promise<readonly Phase[]> {
+  async #killed(
+    row: ZoneRow,
+    log: Log,
+    pointsOf: (ended: Ended) => readonly number[],
+    mode: Mode = {},
+  ): Promise<readonly Phase[]> {
     const reference = await this.#referenceOf(row);
-    const { disturb, report } = planKills(this.lab.temporal, reference);
+    const { disturb, report } = planKills(this.lab.temporal, reference, pointsOf);
     const phases = await this.run(row, { ...mode, disturb });
     const { lines, tooFew } = report(phases);
     for (const line of lines) log(line);
@@ -89,9 +95,15 @@ export class DisturbedZone {
     return phases;
   }
 
+  async killedAtEveryPoint(row: ZoneRow, log: Log): Promise<void> {
+    const reference = await this.#referenceOf(row);
+    for (let round = 0; round < KILL_ROUNDS; round++)
+      await this.#killed(row, log, await killPointsOfRound(this.lab.temporal, reference, round));
+  }
+
   async atOnce(row: ZoneRow, log: Log): Promise<void> {
     const reference = await this.#referenceOf(row);
-    await this.#borderRanTwice(reference, await this.killed(row, log, twice(reference)));
+    await this.#borderRanTwice(reference, await this.#killed(row, log, drawnPoints, twice(reference)));
   }
 
   async aborted(row: ZoneRow, log: Log): Promise<void> {
