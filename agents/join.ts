@@ -8,8 +8,8 @@ import { readMachineMetadata, readUserData } from './host/metadata.ts';
 import { openStoreDirectOrViaRelay } from './host/relayed-store.ts';
 import { systemd } from './host/systemd.ts';
 
-const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim());
 const files = new MachineFiles('/');
+const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(), files);
 try {
   if (await ensureMachineConfig(files, readUserData))
     await joinZone({
@@ -22,7 +22,6 @@ try {
       healthMs: 300_000,
     });
 } catch (error) {
-  await report.detail(`failed: ${(error as Error).message}`);
-  console.error(error);
+  await report.fail(error);
   process.exitCode = 1;
 }
