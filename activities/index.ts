@@ -40,6 +40,7 @@ import { externalHostHandler } from './machine/host-handler.ts';
 import { delegationSetHandler, hostedZoneHandler } from './dns/hosted-zone-handlers.ts';
 import { imageHandler, imageVerificationHandler } from './image/image-handlers.ts';
 import { dataVolumeHandler, instanceHandler, instanceStopHandler } from './machine/instance-handlers.ts';
+import { savingConsoleOnRollback } from './machine/rollback-console.ts';
 import { loadBalancerHandler } from './network/load-balancer-handler.ts';
 import { machineCertificatesHandler } from './pki/machine-certificates-handler.ts';
 import { networkAclHandler } from './network/network-acl-handler.ts';
@@ -105,7 +106,7 @@ export const createAwsHandlers = (
   'instance-profile': instanceProfileHandler(clients),
   'network-interface': networkInterfaceHandler(clients),
   'data-volume': dataVolumeHandler(clients),
-  instance: instanceHandler(clients),
+  instance: savingConsoleOnRollback(instanceHandler(clients), clients, settings),
   host: externalHostHandler(clients, settings),
   image: imageHandler(clients),
   'image-verification': imageVerificationHandler(clients),

@@ -1,11 +1,10 @@
-import { GetConsoleOutputCommand } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { bootTestResultSchema, type BootTestResult } from '../../domain/image/bake.ts';
 import { programExitText, lastOutputLines } from '../../domain/failures/exit-reason.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
+import { readConsoleOutput } from '../cloud/aws/console-output.ts';
 import { putObject, readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 
@@ -63,18 +62,7 @@ export async function saveConsoleOutput(
   store: S3ObjectLocation,
   signal: AbortSignal,
 ): Promise<string> {
-  const getOutput = (Latest: boolean) =>
-    ec2.send(new GetConsoleOutputCommand({ InstanceId: instanceId, ...(Latest ? { Latest } : {}) }), {
-      abortSignal: signal,
-    });
-  const answer = await undefinedIfNotFound(
-    // Only newer instance types support fetching the latest output.
-    getOutput(true).catch((error: unknown) => {
-      if (cloudErrorCode(error) !== 'UnsupportedOperation') throw error;
-      return getOutput(false);
-    }),
-  );
-  const text = Buffer.from(answer?.Output ?? '', 'base64').toString('utf8');
+  const text = await readConsoleOutput(ec2, instanceId, signal);
   await putObject(s3, store, text, undefined, { signal, contentType: 'text/plain; charset=utf-8' });
   return tailOf(text);
 }

@@ -38,8 +38,12 @@ export interface ResourceHandler<Plan, Ref> {
    * outside zonewright are kept. Must be idempotent. Omitted if any change requires replacing the resource.
    */
   amend?(ref: Ref, plan: Plan, former: readonly Plan[], context: HandlerCallContext): Promise<Ref>;
-  /** Deletes the resource. Succeeds if it is already gone. `plan` is undefined when cleaning up leftover resources. */
-  remove(ref: Ref, plan: Plan | undefined, context: HandlerCallContext): Promise<void>;
+  /** Deletes the resource. Succeeds if it is already gone. A sweep for leftover resources passes no plan and no owner. */
+  remove(
+    ref: Ref,
+    plan: Plan | undefined,
+    context: HandlerCallContext & { readonly owner?: Owner },
+  ): Promise<void>;
   /**
    * Lists the resources tagged with an operation, zone or environment. Set to `'with its parent'` for a kind of
    * resource that is deleted with its parent, such as a route.
