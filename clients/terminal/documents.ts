@@ -30,6 +30,7 @@ import type { DrillSummary } from '../etcd/drills.ts';
 import type { ImportedBackup } from '../etcd/import.ts';
 import type { ListedCopy, ReplicaCoverage } from '../etcd/replica.ts';
 import type { BakedImage } from '../images/catalog.ts';
+import type { IssuedEntry } from '../pki-catalog/issue.ts';
 import type { Notification } from '../notify/notification.ts';
 import type { OperationStatusWithSource } from '../operations/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
@@ -120,10 +121,25 @@ export interface Documents {
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
   /** `zone ssh` and `zone tunnel` with a command: that command's exit code and output. */
   'ran/1': { readonly exitCode: number; readonly stdout: string; readonly stderr: string };
+  /** `zone cp`: what was copied. `direction` is `upload` for a copy to the machine. */
+  'copied/1': {
+    readonly zone: string;
+    readonly node: string;
+    readonly direction: 'upload' | 'download';
+    readonly sources: readonly string[];
+    readonly destination: string;
+  };
   /** `node list`: the zone's machines and their status. */
   'machines/1': MachinesOverview & { readonly zone: string };
   /** `zone logs`, `service logs`, `node logs`: the log lines, oldest first. */
   'logs/1': { readonly zone: string; readonly lines: readonly LogLine[] };
+  /** `node console`: the lines of a machine's console output, oldest first. */
+  'console/1': {
+    readonly zone: string;
+    readonly node: string;
+    readonly instanceId: string;
+    readonly lines: readonly string[];
+  };
   /** `service list`: a summary of each deployed service. */
   'services/1': { readonly services: readonly ServiceSummary[] };
   /** `service core`: the zone's built-in systemd units, described as services. */
@@ -286,6 +302,12 @@ export interface Documents {
   };
   /** `pki convert`: how each certificate and key pair is converted. */
   'converted-catalog/1': { readonly converted: readonly ConvertedCertificate[] };
+  /** `pki issue`: each CA, certificate and key pair of the catalogs. `written` is false with `--plan`. */
+  'issued-catalog/1': {
+    readonly out: string;
+    readonly written: boolean;
+    readonly entries: readonly IssuedEntry[];
+  };
 }
 
 export type JsonDocumentFormat = keyof Documents;
