@@ -1,5 +1,5 @@
 /** `zonewright zone logs`, `service logs` and `node logs`: read logs through an SSH tunnel into the zone. */
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { grepExpression, tailLength, type LogLine, type LogFilter } from '../../../domain/logs/logs.ts';
@@ -55,10 +55,17 @@ export function addNodeLogsCommand(node: CliCommand): void {
     node.command('logs').argument('<zone>', 'zone name').argument('<node>', 'machine name, e.g. worker-2'),
   )
     .option('--unit <unit>', 'only this systemd unit')
+    .addOption(
+      new Option(
+        '--boot',
+        'print the join log from the zone store instead; needs no SSH, and works for a machine that never joined',
+      ).conflicts('unit'),
+    )
     .description(
       'print a machine\'s systemd journal (with "monitoring: true", even after the machine is terminated)',
     )
     .example('node logs zone03 worker-2 --unit kubelet --since 10m')
+    .example('node logs zone03 worker-2 --boot', 'Find out why a machine did not join')
     .action(commandAction(nodeLogs));
 }
 
@@ -115,8 +122,9 @@ async function nodeLogs(
   output: Output,
   name: string,
   node: string,
-  options: MachineLogOptions,
+  options: MachineLogOptions & { readonly boot?: true },
 ): Promise<ExitCode | void> {
+  if (options.boot) return joinLog(output, name, node, options);
   const { streamMachineLogs } = await import('../../access/machine-logs.ts');
   const { withSsh } = await import('../../access/ssh.ts');
   const { findInstanceIdOfRemovedMachine } = await import('../../access/removed-machines.ts');
@@ -129,6 +137,13 @@ async function nodeLogs(
     return showStoredLogs(output, manifest, { machine, unit: options.unit }, options);
   return withSsh(manifest.zone, node, (connection) =>
     printLogLines(output, manifest.zone, options, (onLine) => streamMachineLogs(connection, options, onLine)),
+  );
+}
+
+async function joinLog(output: Output, name: string, node: string, options: LogFilter): Promise<void> {
+  const { streamJoinLog, withBootedMachine } = await import('../../access/boot-logs.ts');
+  return withBootedMachine(name, node, (logs, machine) =>
+    printLogLines(output, machine.zone, options, (onLine) => streamJoinLog(logs, machine, options, onLine)),
   );
 }
 

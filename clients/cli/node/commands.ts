@@ -5,10 +5,11 @@ import type { JoinOptions } from '../../requests/node-join.ts';
 import type { NodeRemoveOptions } from '../../requests/node-remove.ts';
 import type { NodeReplaceOptions } from '../../requests/node-replace.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
+import { addNodeConsoleCommand } from '../logs/console.ts';
 import { addNodeLogsCommand } from '../logs/commands.ts';
 import { parseWholeNumber } from '../shared/numbers.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
-import { parseDuration } from '../shared/operation-options.ts';
+import { bootLogOption, parseDuration } from '../shared/operation-options.ts';
 
 const NODE = 'machine name (e.g. worker-2), instance id or Kubernetes node name';
 const MACHINE = 'name of the new machine, e.g. worker-2 (default: the lowest free number)';
@@ -31,9 +32,11 @@ export function addNodeCommands(program: CliCommand): void {
       )
       .option('--machine <name>', MACHINE)
       .option('--count <number>', 'number of machines to join, one at a time', parseWholeNumber, 1)
+      .addOption(bootLogOption())
       .description('launch EC2 instances and join them to a zone')
       .example('node join zone03 --count 2', 'Add two worker nodes')
-      .example('node join zone03 --role director', 'Add a control-plane node'),
+      .example('node join zone03 --role director', 'Add a control-plane node')
+      .example('node join zone03 --log', 'Watch the new machine boot'),
     async (sources, zone: string, options: JoinOptions) =>
       (await import('../../requests/node-join.ts')).prepareNodeJoins(sources, zone, options),
   );
@@ -65,6 +68,7 @@ export function addNodeCommands(program: CliCommand): void {
     .action(commandAction(list));
 
   addNodeLogsCommand(node);
+  addNodeConsoleCommand(node);
 
   setStartOperationAction(
     'LabelNode',
@@ -107,6 +111,7 @@ export function addNodeCommands(program: CliCommand): void {
       )
       .option('--force', FORCE)
       .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
+      .addOption(bootLogOption())
       .description('join a new node, then drain and remove the old one')
       .example('node replace zone03 worker-2'),
     async (sources, zone: string, name: string, options: NodeReplaceOptions) =>

@@ -13,7 +13,7 @@ export interface StartOptions extends CadenceOptions {
   readonly svg?: true | undefined;
   readonly plan?: boolean;
   readonly yes?: boolean;
-  /** Also print the logs of the operation's machines. Only `image bake` offers this. */
+  /** Also print the logs of the operation's machines. Only some commands offer this. */
   readonly log?: boolean;
 }
 
@@ -33,6 +33,10 @@ export function withStartOptions(command: CliCommand): CliCommand {
   for (const option of options) command.addOption(option.helpGroup(OPERATION_OPTIONS_HEADING));
   return command;
 }
+
+/** `--log` for commands that launch machines of a zone. */
+export const bootLogOption = (): Option =>
+  new Option('--log', 'also print the console output and the join log of each new machine while it boots');
 
 export const withFollowOptions = (command: CliCommand): CliCommand => command.addOption(waitOption());
 

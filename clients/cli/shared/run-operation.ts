@@ -56,10 +56,9 @@ export async function startAndFollowOperation<T extends OperationType>(
   const { startRequest } = await import('../../library/start-request.ts');
   const { followOperation } = await import('./follow.ts');
   const operation = await startRequest<OperationResult<T>>(session, request, asker);
-  if (options.log !== true || request.log === undefined)
-    return followOperation(operation, options, output.presenter);
+  if (options.log !== true) return followOperation(operation, options, output.presenter);
   const ended = new AbortController();
-  const logging = request.log(ended.signal).catch((error: unknown) => {
+  const logging = followLogs(sources, request, ended.signal).catch((error: unknown) => {
     sources.progress(`Cannot follow the log: ${String(error)}`);
   });
   try {
@@ -68,4 +67,16 @@ export async function startAndFollowOperation<T extends OperationType>(
     ended.abort();
     await logging;
   }
+}
+
+/** Prints the operation's own logs if it has any, and otherwise the boot logs of the machines that it launches. */
+async function followLogs(
+  { context, progress }: RequestDependencies,
+  request: Pick<OperationRequest, 'log'> & { readonly input: object },
+  ended: AbortSignal,
+): Promise<void> {
+  if (request.log !== undefined) return request.log(ended);
+  if (!('zone' in request.input)) return;
+  const { followNewMachines } = await import('../../access/follow-boots.ts');
+  return followNewMachines(context, String(request.input.zone), progress, ended);
 }
