@@ -4,7 +4,7 @@ import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
 import { parsePercent } from '../shared/numbers.ts';
-import { parseDurationOrZero } from '../shared/operation-options.ts';
+import { bootLogOption, parseDurationOrZero } from '../shared/operation-options.ts';
 import type { OperationRequestBuilder } from '../shared/perform.ts';
 import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
 import { addAccessCommands } from './access.ts';
@@ -49,6 +49,7 @@ export function addZoneCommands(program: CliCommand): void {
       .command('create')
       .argument('<file>', FILE)
       .option(...FROM_BACKUP)
+      .addOption(bootLogOption())
       .description('create a zone, baking its image first if necessary')
       .example('zone create zone.yaml')
       .example('zone create zone.yaml --from-backup zone03', 'Recover zone03 from its newest proven backup')
@@ -93,6 +94,7 @@ export function addZoneCommands(program: CliCommand): void {
         '--image',
         "also move the machines to the image that the zone's recipe currently builds (default: keep the current image)",
       )
+      .addOption(bootLogOption())
       .description("update a zone's machines, ports, labels and tags to match its zone file")
       .example('zone update zone.yaml --plan', 'Preview the changes')
       .example('zone update zone.yaml --image', 'Apply the changes and move to a new image'),
