@@ -1,4 +1,4 @@
-/** `zonewright zone kubeconfig|tunnel|ssh`: access to a zone with personal credentials that last an hour. */
+/** `zonewright zone kubeconfig|tunnel|ssh|cp`: access to a zone with personal credentials that last an hour. */
 import { InvalidArgumentError } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
@@ -42,6 +42,19 @@ export function addAccessCommands(zone: CliCommand): void {
     .example('zone ssh zone03 worker-2')
     .example('zone ssh zone03 worker-2 -- systemctl status kubelet')
     .action(commandAction(ssh));
+
+  addCopyCommand(zone);
+}
+
+function addCopyCommand(zone: CliCommand): void {
+  zone
+    .command('cp')
+    .argument('<zone>', ZONE)
+    .argument('<files...>', 'the sources, then the destination; write a path on a machine as NODE:PATH')
+    .description('copy files and folders to or from a machine in a zone')
+    .example('zone cp zone03 ./debug.sh worker-2:/root/', 'Upload a file')
+    .example('zone cp zone03 worker-2:/var/log/pods ./pods', 'Download a folder')
+    .action(commandAction(copy));
 }
 
 function nodePort(text: string) {
@@ -131,5 +144,18 @@ async function ssh(
     // Several words are quoted and arrive unchanged. A single word is interpreted by the remote shell.
     const words = command.length > 1 ? [quoteShellCommand(command)] : command;
     return runInForeground(output, 'ssh', [...sshArgs, machine.machine, '--', ...words]);
+  });
+}
+
+async function copy(output: Output, zone: string, files: readonly string[]): Promise<void> {
+  const { copyFiles, parseCopy } = await import('../../access/copy.ts');
+  const { withSsh } = await import('../../access/ssh.ts');
+  const request = parseCopy(files);
+  await withSsh(zone, request.node, async ({ manifest, machine: { machine }, sshArgs }) => {
+    await copyFiles({ ...request, node: machine }, sshArgs, { showProgress: !output.json });
+    output.result(
+      { format: 'copied/1', zone: manifest.zone, ...request, node: machine },
+      `copied ${files.slice(0, -1).join(', ')} to ${files.at(-1)}`,
+    );
   });
 }
