@@ -1,4 +1,4 @@
-# A certificate catalog in Promenade's format. Try it: zonewright pki convert examples/pki-catalog.yaml
+# A certificate catalog in Promenade's format. Try it with "zonewright pki issue" or "zonewright pki convert".
 schema: promenade/PKICatalog/v1
 metadata: { schema: metadata/Document/v1, name: shop }
 data:

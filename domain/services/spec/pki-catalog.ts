@@ -17,7 +17,7 @@ const certificate = z.strictObject({
   groups: names,
   kubernetes_service_names: names,
 });
-type Certificate = z.output<typeof certificate>;
+export type CatalogCertificate = z.output<typeof certificate>;
 
 export const catalogSchema = z.object({
   data: z.strictObject({
@@ -74,7 +74,7 @@ export const convertCatalog = ({ data }: z.output<typeof catalogSchema>): Conver
   })),
 ];
 
-function converted(authority: string, one: Certificate): ConvertedCertificate {
+function converted(authority: string, one: CatalogCertificate): ConvertedCertificate {
   const { document_name: name, common_name: commonName, groups, kubernetes_service_names: services } = one;
   const document = `${authority}/${name}`;
   const hosts = one.hosts.filter((host) => !['localhost', '127.0.0.1'].includes(host));
