@@ -283,6 +283,11 @@ for (const [what, documents, reason] of [
     [catalog([web({ common_name: '' })])],
     /common_name: "" — expected text that is not empty/,
   ],
+  [
+    'a document name in capitals',
+    [catalog([web({ document_name: 'Web' })])],
+    /"Web" — expected .* a-z and 0-9/,
+  ],
   ['a CA name that is a path', [catalog([], '../up')], /"\.\.\/up" — expected a name of/],
   [
     'two certificates of one name',

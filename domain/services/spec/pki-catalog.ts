@@ -10,7 +10,11 @@ export const PKI_CATALOG_SCHEMA = 'promenade/PKICatalog/v1';
 const names = z.array(z.string()).default([]);
 const description = z.string().optional();
 const certificate = z.strictObject({
-  document_name: credentialSchema.shape.name,
+  document_name: z
+    .string({ error: 'a name' })
+    .refine((name) => credentialSchema.shape.name.safeParse(name).success, {
+      error: 'a name of up to 63 characters: a-z and 0-9, with ".", "_" or "-" between them',
+    }),
   description,
   common_name: z.string({ error: 'a name' }),
   hosts: names,
