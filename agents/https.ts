@@ -45,6 +45,7 @@ await runUntilStopped(async (signal) => {
     domain,
     publicDomain: https.domain ?? domain,
     challenge: https.challenge,
+    directory: https.directory,
     open: () =>
       connectToDiscoveryEtcd(
         discoveryEtcdConnectionSettings(config, 'discovery-router'),

@@ -19,6 +19,16 @@ export function isFreshCertificate(pem: string | undefined, now: number): pem is
   return certificate !== undefined && renewalTimeOf(certificate.toString()) > now;
 }
 
+const DIRECTORY_PREFIX = '# ACME directory: ';
+
+/** Notes in a bundle where it was ordered. PEM readers skip text outside the blocks. */
+export const withAcmeDirectory = (pem: string, directory: string | undefined): string =>
+  directory === undefined ? pem : `${DIRECTORY_PREFIX}${directory}\n${pem}`;
+
+/** True if the bundle was ordered from another ACME server. Bundles of earlier releases do not say, and pass. */
+export const isFromOtherDirectory = (pem: string, directory: string | undefined): boolean =>
+  pem.startsWith(DIRECTORY_PREFIX) && !pem.startsWith(withAcmeDirectory('', directory));
+
 /** The certificate's status as published in the discovery etcd. */
 export const certificateStatusOf = (certificate: X509Certificate): Partial<PublicCertificate> => ({
   fingerprint: certificate.fingerprint256,

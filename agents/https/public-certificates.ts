@@ -31,6 +31,8 @@ import {
   ACME_ACCOUNT_KEY_OBJECT,
   parseCertificateBundle,
   isFreshCertificate,
+  isFromOtherDirectory,
+  withAcmeDirectory,
   certificateStatusOf,
   certificateObjectName,
 } from './pem.ts';
@@ -43,6 +45,8 @@ export interface PublicCertificatesOptions extends PublicDomains {
     readonly get: (name: string) => Promise<string | undefined>;
     readonly put: (name: string, text: string) => Promise<void>;
   };
+  /** The ACME directory that `order` uses. Certificates from another one are replaced. */
+  readonly directory?: string;
   /** Orders a key, certificate and chain for one host. @throws {Error} with the CA's error message */
   readonly order: (host: string, accountKey: string, signal: AbortSignal) => Promise<string>;
   /** Whether a host name resolves to this zone's borders. */
@@ -78,9 +82,9 @@ export class PublicCertificates {
       ROUTER_REPORTS_PREFIX,
     ]);
     const at = (prefix: string) => below.get(prefix) ?? [];
-    const states = readPublicCertificates(at(HTTPS_PREFIX));
+    const published = readPublicCertificates(at(HTTPS_PREFIX));
     const hosts = publicHostNames(readServices(at(SERVICES_PREFIX)).services, this.#options);
-    for (const host of hosts) await this.#installFromStore(host, states[host]?.fingerprint);
+    for (const host of hosts) await this.#installFromStore(host, published[host]?.fingerprint);
     if (hosts.length === 0 || !(await this.#holdsLock(at(HTTPS_PREFIX)))) return undefined;
     const accountKey = (this.#accountKey ??= await this.#account());
     if (
@@ -91,7 +95,8 @@ export class PublicCertificates {
       ))
     )
       return Date.now() + ROUTER_POLL_MS;
-    await this.#deleteUnusedStates(hosts, states);
+    await this.#deleteUnusedStates(hosts, published);
+    const states = this.#withoutUnusable(published);
     // Skip recently issued certificates. To a border whose clock is ahead, even a new one looks due.
     const candidates = hosts.filter(
       (host) =>
@@ -106,11 +111,26 @@ export class PublicCertificates {
       ? first
       : await findHostNameToRetryAfterDnsChange(candidates, states, this.#options.pointsHere);
     if (next === undefined) return nextCertificateOrderTime(states[first]);
-    await this.#obtain(next, accountKey, states[next]);
+    await this.#obtain(next, accountKey, published[next]);
     return Date.now();
   }
 
   #now = (): number => this.#options.now?.() ?? Date.now();
+
+  /**
+   * Makes a certificate due if it is from another ACME server, or gone because the zone was without `https` for a while.
+   * A failed order still waits for its retry time.
+   */
+  #withoutUnusable(states: States): States {
+    const { installed, directory } = this.#options;
+    return Object.fromEntries(
+      Object.entries(states).map(([host, state]) => {
+        const pem = installed.read(host);
+        const isUsable = pem !== undefined && !isFromOtherDirectory(pem, directory);
+        return [host, isUsable ? state : { ...state, fingerprint: undefined, renewAt: undefined }];
+      }),
+    );
+  }
 
   /** Installs a host's certificate from the zone store if this border does not have the current one. */
   async #installFromStore(host: string, fingerprint: string | undefined): Promise<void> {
@@ -176,15 +196,17 @@ export class PublicCertificates {
 
   /** Obtains a host's certificate. Reuses a fresh stored or installed one, so that a crash causes no second order. */
   async #obtain(host: string, accountKey: string, before: PublicCertificate | undefined): Promise<void> {
-    const { store, installed, order, pointsHere: leadsHere } = this.#options;
+    const { store, installed, order, directory, pointsHere: leadsHere } = this.#options;
     const now = this.#now();
     const { signal } = this.#session;
     const publish = (state: Partial<PublicCertificate>) =>
       this.#session.client.put(`${CERTIFICATE_STATUS_PREFIX}${host}`).value(JSON.stringify(state)).exec();
     try {
       const stored = await store.get(certificateObjectName(host));
-      const existing = [stored, installed.read(host)].find((one) => isFreshCertificate(one, now));
-      const pem = existing ?? (await order(host, accountKey, signal));
+      const existing = [stored, installed.read(host)].find(
+        (one) => isFreshCertificate(one, now) && !isFromOtherDirectory(one, directory),
+      );
+      const pem = existing ?? withAcmeDirectory(await order(host, accountKey, signal), directory);
       const certificate = parseCertificateBundle(pem);
       if (!certificate) throw new Error('the certificate from the CA is invalid or does not match its key');
       if (existing === undefined)

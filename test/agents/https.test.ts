@@ -85,6 +85,8 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
   let isFound = false;
   /** How far the borders' clocks are ahead. */
   let aheadMs = 0;
+  /** The directory that the borders believe they order from. */
+  let namedDirectory = 'https://staging.example.test/directory';
 
   before(async () => {
     discovery = await TestDiscovery.start();
@@ -143,6 +145,9 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       installed,
       domain: DOMAIN,
       publicDomain: DOMAIN,
+      get directory() {
+        return namedDirectory;
+      },
       signal: stopping.signal,
       now: () => Date.now() + aheadMs,
       open: () => connectToDiscoveryEtcd(access, routerReportKey(instanceId)),
@@ -370,6 +375,25 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     const one = await served('127.0.0.1', `late.${DOMAIN}`);
     assert.equal(one.fingerprint256, (await served('127.0.0.2', `late.${DOMAIN}`)).fingerprint256);
     assert.equal(await root.get(CERTIFICATE_ORDER_LOCK_KEY).string(), other);
+  });
+
+  test('a certificate is ordered again if it is from another directory, or if it is gone', async () => {
+    await define('moved');
+    const host = `moved.${DOMAIN}`;
+    const first = await served('127.0.0.1', host);
+    namedDirectory = 'https://production.example.test/directory';
+    await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);
+    const isReplaced = async () => (await served('127.0.0.2', host)).fingerprint256 !== first.fingerprint256;
+    await eventually(isReplaced, 'the certificate of the new directory is served', 60_000);
+
+    // Keep the borders from ordering until the status of a deleted certificate is in place.
+    await root.put(CERTIFICATE_ORDER_LOCK_KEY).value('i-0000000000000000f');
+    await define('gone');
+    await sleep(2_000);
+    const status = { fingerprint: 'AB', renewAt: new Date(Date.now() + 3_600_000).toISOString() };
+    await root.put(`${CERTIFICATE_STATUS_PREFIX}gone.${DOMAIN}`).value(JSON.stringify(status));
+    await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);
+    await served('127.0.0.1', `gone.${DOMAIN}`, 60_000);
   });
 
   /** Returns the status and `Location` header of a plain HTTP request. */
