@@ -1,4 +1,5 @@
 import type { Client } from '@temporalio/client';
+import { controllerTagMutations } from './zone/controller-tag-mutations.ts';
 import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
 import { recoverySetMutations } from './etcd/recovery-set-mutations.ts';
 import { backupKeyMutations } from './pki/backup-key-mutations.ts';
@@ -222,6 +223,7 @@ const createMutations = (
   ...servicesRecordMutations(clients),
   ...storeMutations(clients, settings),
   ...tagMutations(clients, handlers),
+  ...controllerTagMutations(clients, handlers),
 });
 
 /** Creates the read-only activities of the `aws` task queue. */

@@ -91,10 +91,11 @@ export function prepareZoneSpecForUpdate(
   warn: Warn,
 ): ZoneSpec {
   const wanted = withoutChartCredentials(written);
-  // A zone's resources are immutable, and earlier releases stored chart URLs with their credentials.
-  const resources = wanted.resources?.map((given, at) => {
-    const source = hasRedactedChartValues(stored.resources?.[at]) ? redactChartValues(given) : given;
-    const chart = stored.resources?.[at]?.chart;
+  const resources = wanted.resources?.map((given) => {
+    const before = stored.resources?.find(({ name }) => name === given.name);
+    const source = hasRedactedChartValues(before) ? redactChartValues(given) : given;
+    // Earlier releases stored chart URLs with their credentials. That alone must not count as a change.
+    const chart = before?.chart;
     return isChartUrl(chart) && withoutCredentials(chart) === source.chart ? { ...source, chart } : source;
   });
   const spec = resources === undefined ? wanted : { ...wanted, resources };

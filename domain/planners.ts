@@ -12,6 +12,7 @@ import { assertNamesZone, planRecovery } from './recovery/plan.ts';
 import type { RecoverySource, RecoverySourceName } from './recovery/source.ts';
 import { summarizeApplyPlan, planApply } from './services/plan/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow } from './services/plan/change.ts';
+import { assertServicesAllowSettings } from './services/plan/needed-settings.ts';
 import { computePlanMatchingApproval } from './services/spec/deprecated.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
@@ -129,7 +130,9 @@ export const planners = {
     { zone, ...request }: InputOf<'UpdateZone'>,
     { userData, sources }: PlannerDependencies,
   ) => {
-    const plan = planUpdate(await sources.manifest(zone), request, userData.node);
+    const manifest = await sources.manifest(zone);
+    const plan = planUpdate(manifest, request, userData.node);
+    await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     return { ...plan, outline: summarizeUpdatePlan(plan) };
   },
 

@@ -64,6 +64,17 @@ export function roleHandler(
     const answer = await undefinedIfNotFound(iam.send(command, { abortSignal: signal }));
     return answer && parseDocument(answer.PolicyDocument);
   };
+  const putPolicy = async (ref: RefOf<'role'>, plan: Plan, signal: AbortSignal): Promise<RefOf<'role'>> => {
+    // IAM rejects a policy without statements.
+    if (plan.statements.length === 0) return ref;
+    const command = new PutRolePolicyCommand({
+      RoleName: plan.roleName,
+      PolicyName: POLICY_NAME,
+      PolicyDocument: JSON.stringify(policyOf(plan)),
+    });
+    await iam.send(command, { abortSignal: signal });
+    return ref;
+  };
   return {
     async describe(plan, { owner, signal }) {
       const role = await getRole(plan.roleName, signal);
@@ -96,17 +107,9 @@ export function roleHandler(
       return roleRefOf(requireAwsResponseField(Role, 'Role'));
     },
 
-    async complete(ref, plan, { signal }) {
-      // IAM rejects a policy without statements.
-      if (plan.statements.length === 0) return ref;
-      const command = new PutRolePolicyCommand({
-        RoleName: plan.roleName,
-        PolicyName: POLICY_NAME,
-        PolicyDocument: JSON.stringify(policyOf(plan)),
-      });
-      await iam.send(command, { abortSignal: signal });
-      return ref;
-    },
+    complete: (ref, plan, { signal }) => putPolicy(ref, plan, signal),
+
+    amend: (ref, plan, _former, { signal }) => putPolicy(ref, plan, signal),
 
     async remove({ roleName: RoleName }, _plan, { signal }) {
       const reread = () => getRole(RoleName, signal);

@@ -14,14 +14,15 @@ import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { machineStoreKeys } from './machine-document.ts';
 import { encryptForMachine } from './seal-for-machine.ts';
 
-/** Delivers the Secrets of the zone's initial resources to a border that requests them during zone creation. */
+/** Delivers the Secrets of the zone's resources to a border that requests them while a creation or update applies them. */
 export async function deliverResourceSecrets(
   { s3, kms }: Pick<WorkerAwsClients, 's3' | 'kms'>,
-  { zone, state, facts }: Pick<ZoneManifest, 'zone' | 'state' | 'facts'>,
+  { zone, state, facts, settingsUpdate }: Pick<ZoneManifest, 'zone' | 'state' | 'facts' | 'settingsUpdate'>,
   plan: PlanOf<'machine-certificates'>,
   signal: AbortSignal,
 ): Promise<void> {
-  if (plan.role !== 'border' || state !== 'creating') return;
+  const applied = state === 'creating' ? (facts?.resources ?? []) : settingsUpdate?.resources?.apply;
+  if (plan.role !== 'border' || applied === undefined) return;
   const { bucket } = plan;
   const purpose = requestIdForServiceSecrets(RESOURCE_SECRETS_ID);
   const request = await readObject(
@@ -42,7 +43,7 @@ export async function deliverResourceSecrets(
     signal,
   );
   const entries = parseStoredJsonText(resourceSecretsSchema, text, `the encrypted content of "${name.key}"`);
-  const values: SecretValues = (facts?.resources ?? []).flatMap(({ digest }) => {
+  const values: SecretValues = applied.flatMap(({ digest }) => {
     const value = entries[digest];
     return value === undefined ? [] : [{ name: digest, version: '', value }];
   });

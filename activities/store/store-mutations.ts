@@ -41,7 +41,8 @@ export const storeMutations = (
 ) => ({
   /**
    * Deletes all versions of the objects that a zone's machines wrote under the given prefixes.
-   * If the zone is being destroyed, also deletes its encrypted initial Secrets.
+   * If the zone is being destroyed, also deletes the encrypted Secrets of its resources. An update of the
+   * resources may name their folder too.
    */
   'store.purge': asActivity(
     'delete the contents of folders in the zone store',
@@ -50,7 +51,10 @@ export const storeMutations = (
       const name = { bucket: zoneStore, key: manifestKey(zone) };
       await assertMayMutate('DeleteObject', name.key);
       const { manifest } = await readManifestOrThrow(s3, name, signal);
-      const folders = storePrefixesWrittenByMachines(zone, manifest.made);
+      const folders = [
+        ...storePrefixesWrittenByMachines(zone, manifest.made),
+        ...(manifest.settingsUpdate?.resources ? [resourceSecretsFolder(zone)] : []),
+      ];
       const others = prefixes.filter((prefix) => !folders.some((folder) => prefix.startsWith(folder)));
       if (others.length > 0)
         throw new ZonewrightError(

@@ -16,6 +16,11 @@ import {
 } from '../../domain/zone/state/manifest.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
+import {
+  withSettingsFinished,
+  withSettingsRecord,
+  type SettingsRecord,
+} from '../../domain/zone/operations/update-settings.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords, whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
@@ -103,9 +108,22 @@ export const manifestMutations = (
         change(input, (manifest) => ({ ...withSettings(manifest, { spec }), imageId, updatedAt: input.at })),
     ),
 
+    /** Records that the zone's settings begin to change or, without `record`, that they have changed. */
+    'manifest.settings': asActivity(
+      'write the manifest',
+      ({ record, ...input }: ManifestChange & { readonly record?: SettingsRecord }) =>
+        change(input, (manifest) => ({
+          ...(record ? withSettingsRecord(manifest, record) : withSettingsFinished(manifest)),
+          updatedAt: input.at,
+        })),
+    ),
+
     /** Records the result of a migration in the manifest. */
     'manifest.migrate': asActivity('write the manifest', (input: ManifestChange & MigrationResult) =>
-      change(input, (manifest) => ({ ...withMigrationResult(manifest, input), updatedAt: input.at })),
+      change(input, (manifest) => ({
+        ...withMigrationResult(withSettings(manifest, { temporal: input.temporal }), input),
+        updatedAt: input.at,
+      })),
     ),
 
     /** Records the progress of turning on the encryption of Secrets. */

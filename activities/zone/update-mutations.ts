@@ -51,7 +51,7 @@ export const resourceUpdateMutations = (handlers: Partial<ResourceHandlers>) => 
 
 const NON_EC2_KINDS: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone', 'load-balancer'];
 /** Resources per EC2 tagging request. The limit is 1,000, but AWS recommends smaller batches. */
-const BATCH_SIZE = 200;
+export const TAGGING_BATCH_SIZE = 200;
 
 export const tagMutations = (
   { ec2, iam, elb, route53 }: Pick<WorkerAwsClients, 'ec2' | 'iam' | 'elb' | 'route53'>,
@@ -84,7 +84,7 @@ export const tagMutations = (
       const keys = TagKeys.map((Key) => ({ Key }));
       for (const Resources of chunksOf(
         [...new Set([...ids, ...(await volumeAndInterfaceIds(ec2, scope, abortSignal))])],
-        BATCH_SIZE,
+        TAGGING_BATCH_SIZE,
       ))
         await change(
           ec2,

@@ -31,6 +31,10 @@ export interface OperationInputs {
     readonly spec?: Readonly<Record<string, unknown>> | undefined;
     /** Also move the machines to the image that the zone's recipe currently builds. */
     readonly image?: boolean | undefined;
+    /** Also connect the borders to the context's zone proxy. */
+    readonly zoneProxy?: boolean | undefined;
+    /** Apply these entries of `resources` even if they seem unchanged. */
+    readonly reapply?: readonly string[] | undefined;
   };
   readonly UpgradeZone: {
     /** The name of the zone to replace. */

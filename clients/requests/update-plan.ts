@@ -36,12 +36,14 @@ export function updatePlanText(
   plan: UpdatePlan,
   manifest: ZoneManifest,
   { costs, quotas, services }: UpdateImpact,
+  settings: readonly string[] = [],
 ): string {
   const { domain, hash, rules, moves } = plan;
   return [
     `${domain}, plan ${hash.slice(0, 12)}`,
     ...(summarizeUpdatePlan(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
     ...(plan.watch === undefined ? [] : [`from now on ${plan.watch}`]),
+    ...settings,
     ...backupsChangeLines(plan.backups ?? {}),
     ...(plan.tags === undefined ? [] : [`tags: ${labelsText(plan.tags)}`]),
     ...plan.labels.map(({ machine, labels }) => `labels of ${machine}: ${labelsText(labels)}`),
@@ -95,7 +97,7 @@ function describeOldMachine(manifest: ZoneManifest, { join, remove }: PlannedMac
       ? ['without the key for Secrets']
       : []),
   ];
-  return other.join(', ') || 'different pool, disks or tenancy';
+  return other.join(', ') || 'different pool, disks, tenancy or configuration';
 }
 
 export function costsBeforeAndAfterUpdate(

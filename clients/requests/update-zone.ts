@@ -26,34 +26,45 @@ import {
   updatePlanText,
   type UpdateImpact,
 } from './update-plan.ts';
+import { prepareSettingsUpdate, type PreparedSettings, type SettingsOptions } from './update-settings.ts';
+import { settingsPlanLines } from './update-settings-text.ts';
 import { assertEtcdQuotaApplies } from './etcd-quota.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepareUpdateZone(
   sources: RequestDependencies,
   zoneFile: UserDocument,
-  { image = false }: { readonly image?: boolean } = {},
+  { image = false, ...options }: SettingsOptions & { readonly image?: boolean } = {},
 ): Promise<OperationRequest<'UpdateZone'>> {
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);
-  const spec = withKubernetesDefaults(
+  const given = withKubernetesDefaults(
     prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress),
     manifest.spec.kubernetes,
   );
   await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
+  // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
+  // would otherwise replace every machine.
+  const keepsImage = !image && isEqualJson(given.image, manifest.spec.image);
+  const settings = await prepareSettingsUpdate(
+    sources,
+    manifest,
+    { file, written: read.spec, spec: given },
+    { ...options, keepsImage },
+  );
+  const { spec } = settings;
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
-    // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
-    // would otherwise replace every machine.
     const found =
-      !image && isEqualJson(spec.image, manifest.spec.image)
+      keepsImage && !settings.needsImage
         ? undefined
         : await resolveZoneImage(context, aws, { ...read, spec }, file, { resolveTool, onProgress });
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
-    const planned = (id: string) => planUpdate(manifest, { spec, imageId: id }, nodeUserData);
+    const planned = (id: string) =>
+      planUpdate(manifest, { ...settings.request, spec, imageId: id }, nodeUserData);
     const update = planned(imageId);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
@@ -68,9 +79,19 @@ export async function prepareUpdateZone(
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
     };
-    const provide = () => uploadRecipeForExternalHosts(context, spec, found?.bake);
+    const provide = async () => {
+      await settings.provide();
+      await uploadRecipeForExternalHosts(context, spec, found?.bake);
+    };
     const request = (id: string, plan = planned(id)) =>
-      requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences, provide);
+      requestOf(
+        manifest,
+        { ...settings.request, spec, imageId: id },
+        plan,
+        context.store.bucket,
+        consequences,
+        { ...settings, provide },
+      );
     const initial = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return initial;
     const bake = buildBakeOperationRequest(sources, found.bake);
@@ -120,16 +141,19 @@ function requestOf(
   plan: UpdatePlan,
   bucket: string,
   consequences: UpdateImpact,
-  provide: () => Promise<void>,
+  { provide, lines, notes }: Pick<PreparedSettings, 'provide' | 'lines' | 'notes'>,
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
   const { rules, moves, hash } = plan;
   const hasNoResourceChanges =
     rules.length + moves.length + plan.labels.length === 0 &&
-    (plan.watch ?? plan.backups ?? plan.tags ?? plan.encryption) === undefined;
+    (plan.watch ?? plan.backups ?? plan.tags ?? plan.settings ?? plan.encryption) === undefined;
   const machines = hasNoResourceChanges
     ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
-    : updatePlanText(plan, manifest, consequences);
+    : updatePlanText(plan, manifest, consequences, [
+        ...lines,
+        ...settingsPlanLines(manifest, wanted, plan.settings),
+      ]);
   const isDone = hasNoResourceChanges && isEqualJson(manifest.spec, wanted.spec);
   return operationRequest({
     type: 'UpdateZone',
@@ -138,6 +162,7 @@ function requestOf(
     plan: [
       machines,
       ...hostVolumesLines(manifest, wanted),
+      ...notes,
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
     ].join('\n'),
     destroys: moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),

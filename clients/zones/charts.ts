@@ -23,10 +23,12 @@ export interface HelmSettings {
   /** Resolves the path of the `helm` binary. Called only if the zone has a chart. */
   readonly program: () => Promise<string>;
   readonly kubernetesVersion: string;
+  /** Names of the entries that are already installed, which are rendered as by `helm upgrade`. */
+  readonly upgrades?: readonly string[];
 }
 
 /**
- * Renders what `helm install` would create, in Helm's install order.
+ * Renders what `helm install` or `helm upgrade` would apply, in Helm's install order.
  *
  * @param earlierApis APIs defined by earlier entries of `resources`, for `.Capabilities.APIVersions`
  * @throws {InvalidInput} with Helm's error message
@@ -37,9 +39,11 @@ export async function renderChart(
   helm: HelmSettings,
   earlierApis: readonly string[] = [],
 ): Promise<ObjectsByHelmInstallPhase<ObjectWithOrigin>> {
+  const action = helm.upgrades?.includes(source.name) ? 'upgrade' : 'install';
   const render = (apis: readonly string[], ...options: string[]) =>
     template(source, folder, helm, [
       ...[...BUILT_IN_APIS, ...earlierApis, ...apis].map((api) => `--api-versions=${api}`),
+      ...(action === 'upgrade' ? ['--is-upgrade'] : []),
       ...options,
     ]);
   const all = await render([], '--include-crds');
@@ -63,9 +67,9 @@ export async function renderChart(
   const ordinary = annotated.flatMap(({ document, hook }) => (hook === undefined ? [document] : []));
   return {
     definitions,
-    preInstall: hooksOf('pre-install'),
+    preInstall: hooksOf(`pre-${action}`),
     objects: extractKubernetesObjects(ordinary, nameFor),
-    postInstall: hooksOf('post-install'),
+    postInstall: hooksOf(`post-${action}`),
   };
 }
 

@@ -62,6 +62,12 @@ export const shortInputs = {
   UpdateZone: z.strictObject({
     ...zoneDocument,
     image: flag("Also move the machines to the image that the zone's recipe currently builds."),
+    zoneProxy: flag("Also connect the borders to the context's zone proxy."),
+    reapply: z
+      .array(z.string().min(1))
+      .min(1)
+      .optional()
+      .describe('Apply these entries of `resources` even if they seem unchanged.'),
   }),
   UpgradeZone: z.strictObject({
     zone: text('The name of the zone to replace.'),

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/layout/facts.ts';
+import { settingsRequestSchema } from '../zone/operations/settings-request.ts';
 import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
 import {
@@ -40,7 +41,7 @@ export const zoneOperations = {
     input: zoneOperationInput,
   },
   UpdateZone: {
-    summary: 'Update a zone to match its file: open and close ports; join, replace and remove machines',
+    summary: 'Update a zone to match its file: change settings and ports; join, replace and remove machines',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -49,6 +50,7 @@ export const zoneOperations = {
     input: zoneOperationInput.extend({
       spec: existingZoneSpecSchema,
       imageId: z.string().min(1),
+      ...settingsRequestSchema.shape,
       drainDeadlineMs,
     }),
   },

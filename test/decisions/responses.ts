@@ -61,6 +61,7 @@ export const defaultResponses: Responses = {
   'cluster.watch': () => ({ layers: [], silent: {} }),
   'zone.watched': nothing,
   'zone.tagged': nothing,
+  'zone.controllerTags': nothing,
   'parts.drift': (_, world) => ({ compared: manifestOf(world).made.length, differences: [] }),
 
   'apiserver.ready': ({ address = 'localhost' }) => ({ server: `https://${address}:6443` }),

@@ -24,6 +24,7 @@ import type { ZonePlan } from '../../domain/zone/operations/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
+import { withSettingsFinished, withSettingsRecord } from '../../domain/zone/operations/update-settings.ts';
 import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
@@ -70,10 +71,16 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({ ...withSettings(manifest, { spec }), imageId })),
+  'manifest.settings': ({ record, operation }, world) =>
+    change(world, operation, (manifest) =>
+      record ? withSettingsRecord(manifest, record) : withSettingsFinished(manifest),
+    ),
   'manifest.encryption': ({ secretsEncryption, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
   'manifest.migrate': (input, world) =>
-    change(world, input.operation, (manifest) => withMigrationResult(manifest, input)),
+    change(world, input.operation, (manifest) =>
+      withMigrationResult(withSettings(manifest, { temporal: input.temporal }), input),
+    ),
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
       const noted = made.reduce(

@@ -120,7 +120,7 @@ test('a change to an immutable setting is refused with its current value', () =>
   const spec = zoneSpec({ workers: [medium(2), large(1)], zone: 4 });
   assert.throws(
     () => planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData),
-    /zone: 4 — expected 3, the current value in zone "zone03": only machines, ports, labels and tags can be changed/,
+    /zone: 4 — expected 3, the current value in zone "zone03": this key cannot be changed in a running zone/,
   );
 });
 

@@ -34,7 +34,17 @@ export async function readPlanItem<T extends Outlined, K extends keyof PlannerRe
   list: K,
   at: number,
 ): Promise<NonNullable<PlannerResult<T>[K]> extends readonly (infer Part)[] ? Part : never> {
-  const part = [list, at];
+  return readPlanPart(operation, [list, at]);
+}
+
+/** Reads a section of the operation's stored plan. The plan's summary must say that the section exists. */
+export const readPlanSection = <T extends Outlined, K extends keyof PlannerResult<T> & string>(
+  operation: Operation,
+  _type: T,
+  section: K,
+): Promise<NonNullable<PlannerResult<T>[K]>> => readPlanPart(operation, [section]);
+
+async function readPlanPart<R>(operation: Operation, part: PlanPath): Promise<R> {
   const read = (page: number) =>
     operation.read['plan.page'](
       { operation: operation.id, part, page },

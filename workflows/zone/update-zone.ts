@@ -5,6 +5,7 @@
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
  * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
+ * 5. Apply changed `resources`, and revoke what the old settings needed: see `manifest/update-settings.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
@@ -24,6 +25,7 @@ import {
 } from '../runtime/continue-as-new.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
 import { updateResource, createManifestEditor } from '../manifest/manifest.ts';
+import { finishSettingsUpdate, startSettingsUpdate } from '../manifest/update-settings.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
@@ -66,10 +68,10 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
       await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
       at += waveSize;
     }
-    if (outline.encryption !== undefined) {
+    if (outline.encryption !== undefined || outline.changesSettings)
       await continueAsNewIfHistoryIsLong(operation, { outline, done: moves.length } satisfies Checkpoint);
-      await finishEncryptingSecrets(operation, input);
-    }
+    if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
+    if (outline.changesSettings) await finishSettingsUpdate(operation, input);
     return {
       zone: input.zone,
       joined: moves.flatMap(({ join = [] }) => join),
@@ -128,6 +130,7 @@ async function changeInPlace(
     await operation.passCommitPoint('the backup settings are changed', () =>
       applyBackupsChange(operation, input, backups),
     );
+  if (outline.changesSettings) await startSettingsUpdate(operation, input);
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);

@@ -1,4 +1,5 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
+import type { SettingsOptions } from '../../requests/update-settings.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
@@ -95,10 +96,16 @@ export function addZoneCommands(program: CliCommand): void {
         "also move the machines to the image that the zone's recipe currently builds (default: keep the current image)",
       )
       .addOption(bootLogOption())
-      .description("update a zone's machines, ports, labels and tags to match its zone file")
+      .option(
+        '--zone-proxy',
+        "also connect the borders to the context's zone proxy (default: keep the current address and CA)",
+      )
+      .option('--reapply <name...>', 'apply these entries of "resources" even if they seem unchanged')
+      .description("update a zone's machines, settings and resources to match its zone file")
       .example('zone update zone.yaml --plan', 'Preview the changes')
-      .example('zone update zone.yaml --image', 'Apply the changes and move to a new image'),
-    async (sources, file: string, options: { readonly image?: true }) =>
+      .example('zone update zone.yaml --image', 'Apply the changes and move to a new image')
+      .example('zone update zone.yaml --zone-proxy', 'Follow the zone proxy to a new address or CA'),
+    async (sources, file: string, options: SettingsOptions & { readonly image?: true }) =>
       (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
 

@@ -44,14 +44,18 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
   ...privateHostedZoneSteps(layout),
 ];
 
+/**
+ * The ACME CA must be able to resolve service host names, so there is a wildcard record if they are in the zone's domain.
+ * For any other HTTPS domain, the user creates the records.
+ */
+export const hasWildcardRecord = ({ spec, domain }: Pick<ZoneLayout, 'spec' | 'domain'>): boolean =>
+  spec.https !== undefined && (spec.https.domain ?? domain) === domain;
+
 function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
   const ttlSeconds = spec.dns.ttlSeconds;
   const borders = machinesWithRole({ domain, spec, ...layout }, 'border');
   const addressOf = (slot: number) => output(borderAddressStep(slot), 'publicIp');
-  // The ACME CA must be able to resolve service host names, so add a wildcard record if they are in the zone's domain.
-  // For any other HTTPS domain, the user creates the records.
-  const isOurs = spec.https !== undefined && (spec.https.domain ?? domain) === domain;
-  const known = [`border.${domain}`, ...(isOurs ? [`*.${domain}`] : [])];
+  const known = [`border.${domain}`, ...(hasWildcardRecord({ spec, domain }) ? [`*.${domain}`] : [])];
   return {
     step: PUBLIC_DNS_STEP,
     kind: 'dns-records',

@@ -66,7 +66,7 @@ export const initialResourcesSchema = z
   .optional()
   .meta({
     description:
-      'Kubernetes manifests and Helm charts to apply, in this order, when the zone is created: for example network policies, metrics or storage drivers. Default: none.',
+      'Kubernetes manifests and Helm charts to apply, in this order: for example network policies, metrics or storage drivers. "zone update" applies the entries that have changed, and deletes the objects of removed ones. Default: none.',
   });
 
 /** Summary of one rendered manifest or chart of the zone file. The zone store holds its objects, keyed by `digest`. */

@@ -33,19 +33,26 @@ export const isKubernetesSecret = ({ apiVersion, kind, type, data, stringData }:
 const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
+/** Helm's annotation for an object that stays in the cluster when its chart no longer has it. */
+export const KEEP_ANNOTATION = 'helm.sh/resource-policy';
+
+export const isAnnotatedToKeep = ({ metadata: { annotations } }: KubernetesObject): boolean =>
+  isMap(annotations) && annotations[KEEP_ANNOTATION] === 'keep';
+
 /**
  * Returns the redacted copy to store in place of an object, or `undefined` if the object has nothing to redact. Called
  * for every object of a manifest or chart that has Secrets. A Secret keeps only its name, type and keys. Its
- * annotations are dropped, because the last-applied annotation of `kubectl apply` repeats the content.
+ * annotations other than `KEEP_ANNOTATION` are dropped, because the last-applied annotation of `kubectl apply` repeats the content.
  */
 export function redactSecretData(object: KubernetesObject): KubernetesObject | undefined {
   if (!isKubernetesSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;
   const { apiVersion, kind, metadata, type, data, stringData } = object;
   const keys = [data, stringData].flatMap((map) => (isMap(map) ? Object.keys(map) : []));
+  const kept = isAnnotatedToKeep(object) ? { annotations: { [KEEP_ANNOTATION]: 'keep' } } : {};
   return {
     apiVersion,
     kind,
-    metadata: { name: metadata.name, namespace: metadata.namespace },
+    metadata: { name: metadata.name, namespace: metadata.namespace, ...kept },
     type,
     keys: keys.toSorted(),
   };

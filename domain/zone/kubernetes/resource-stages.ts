@@ -57,7 +57,7 @@ interface SourcedObject {
 export const IMPLICIT_NAMESPACE_ORIGIN = 'the zone file';
 
 /** Maximum number of objects per stage, so that their API requests fit into one activity attempt. */
-const STAGE_OBJECTS = 100;
+export const STAGE_OBJECTS = 100;
 
 const isNamespace = ({ apiVersion, kind }: KubernetesObject): boolean =>
   apiVersion === 'v1' && kind === 'Namespace';

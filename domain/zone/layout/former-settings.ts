@@ -8,18 +8,10 @@
 import { isEqualJson } from '../../hash.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { withKubernetesDefaults } from '../spec/new-zone-defaults.ts';
-import type { ZoneSpec } from '../spec/spec.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
-import type { ZoneFacts } from './facts.ts';
 import { planMachineInSlot, zoneLayoutWithMachines } from './layout.ts';
-import { machineConfig } from './machine-config.ts';
+import { machineConfig, type MachineSettings } from './machine-config.ts';
 import { parseMachineName } from './machine-names.ts';
-
-/** What the configuration of a machine is rendered from, besides the facts that never change. */
-export interface MachineSettings {
-  readonly spec: ZoneSpec;
-  readonly temporal: ZoneFacts['temporal'];
-}
 
 /**
  * Returns the manifest with new settings. It records the earlier settings of each machine that the change concerns, and

@@ -79,3 +79,9 @@ export const etcdEndpoints = (layout: ZoneLayout): string[] =>
   machinesWithRole(layout, 'director').map(({ privateIp }) => etcdEndpoint(privateIp));
 
 const etcdEndpoint = (address: string): string => `https://${address}:2379`;
+
+/** What the configuration of a machine is rendered from, besides the facts that never change. */
+export interface MachineSettings {
+  readonly spec: ZoneLayout['spec'];
+  readonly temporal: ZoneLayout['facts']['temporal'];
+}

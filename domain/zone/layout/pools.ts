@@ -77,7 +77,7 @@ export const workerNodeNames = (manifest: ZoneManifest): string[] =>
  * place.
  */
 export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0): boolean {
-  const { spec, imageId } = next;
+  const { spec, keptImages = [] } = next;
   const actual = planOfInstance(next, machine);
   const instanceId = instanceIdOfMachine(next, machine);
   if (actual === undefined || instanceId === undefined) return false;
@@ -85,6 +85,7 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
   if (outdatedConfigKeys(next, role, instanceId).length > 0) return false;
   const wanted = planMachineInSlot(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
+  const imageId = role !== 'border' && keptImages.includes(actual.imageId) ? actual.imageId : next.imageId;
   if (nodeAcceptsPods(labels) !== nodeAcceptsPods(nodeLabelsInManifest(machine, next.made))) return false;
   if ((wanted.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB) !== (actual.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB))
     return false;

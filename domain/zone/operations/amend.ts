@@ -1,7 +1,7 @@
 /** In-place changes to a zone's resources, such as security group rules and DNS records. */
 import { canonicalJson } from '../../hash.ts';
 import { resolveOutputs, type PlannedStep } from '../../plan.ts';
-import type { PlanOf } from '../../resources/index.ts';
+import type { Kind, PlanOf } from '../../resources/index.ts';
 import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from '../state/manifest.ts';
 
 /**
@@ -33,9 +33,16 @@ export const planResourceUpdates = (
     return planResourceUpdate(entry, resolveOutputs(plan, resourceRefsByStep(made))) ?? [];
   });
 
-/** One line for each added or removed rule or port, e.g. `+ in tcp 6379 from 0.0.0.0/0 (public)`. */
+/** Names what an update changes, e.g. `the IAM policy of borders`. */
+export function describeUpdatedResource({ kind, step }: ResourceUpdate): string {
+  const role = /(?:role|rules)-(.*)/.exec(step)?.[1];
+  if (kind === 'role') return `the IAM policy of ${role}s`;
+  return kind === 'dns-records' ? 'the DNS records' : `the security group rules of ${role}s`;
+}
+
+/** One line for each added or removed rule, port, permission or record, e.g. `+ in tcp 6379 from 0.0.0.0/0 (public)`. */
 export function ruleDiffLines({ kind, plan, former }: ResourceUpdate): string[] {
-  const linesOf = kind === 'load-balancer' ? portLines : securityGroupRuleLines;
+  const linesOf = LINES_BY_KIND[kind] ?? securityGroupRuleLines;
   const [now, before] = [linesOf(plan), former.map(linesOf)];
   return [
     ...now.filter((line) => before.some((lines) => !lines.includes(line))).map((line) => `+ ${line}`),
@@ -43,8 +50,15 @@ export function ruleDiffLines({ kind, plan, former }: ResourceUpdate): string[] 
   ];
 }
 
-const portLines = (plan: unknown): string[] =>
-  (plan as PlanOf<'load-balancer'>).ports.map((port) => `tcp ${port}`);
+const LINES_BY_KIND: Readonly<Partial<Record<Kind, (plan: unknown) => string[]>>> = {
+  'load-balancer': (plan) => (plan as PlanOf<'load-balancer'>).ports.map((port) => `tcp ${port}`),
+  'dns-records': (plan) => (plan as PlanOf<'dns-records'>).records.map(({ name, type }) => `${name} ${type}`),
+  role: (plan) =>
+    (plan as PlanOf<'role'>).statements.flatMap(({ Action, Resource, Condition }) => {
+      const condition = Condition === undefined ? '' : ` if ${canonicalJson(Condition)}`;
+      return Resource.map((resource) => `${Action.join(', ')} on ${resource}${condition}`);
+    }),
+};
 
 type Rules = PlanOf<'security-group-rules'>;
 

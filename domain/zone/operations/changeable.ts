@@ -3,6 +3,7 @@ import type { InputIssue } from '../../errors.ts';
 import { canonicalJson } from '../../hash.ts';
 import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
+import { SETTING_KEYS } from './update-settings.ts';
 
 type Section = 'border' | 'director' | 'api' | 'hosts' | 'kubernetes';
 
@@ -29,6 +30,7 @@ const CHANGEABLE: readonly string[] = [
   'hosts.proxy',
   'hosts.packages',
   'hostVolumes',
+  ...SETTING_KEYS,
   'kubernetes.encryptSecrets',
 ] satisfies SpecPath[];
 
@@ -41,7 +43,7 @@ export function unchangeableIssues(zone: string, before: Fields, wanted: Fields,
     if (CHANGEABLE.includes(path) || textOf(had) === textOf(value)) return [];
     if (had && value && CHANGEABLE.some((one) => one.startsWith(`${path}.`)))
       return unchangeableIssues(zone, had as Fields, value as Fields, `${path}.`);
-    const expected = `${textOf(had)}, the current value in zone "${zone}": only machines, ports, labels and tags can be changed; use "zonewright zone upgrade" for anything else`;
+    const expected = `${textOf(had)}, the current value in zone "${zone}": this key cannot be changed in a running zone; use "zonewright zone upgrade"`;
     return [{ path, value, expected }];
   });
 }

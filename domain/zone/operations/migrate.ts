@@ -5,6 +5,7 @@ import type { PlannedStep } from '../../plan.ts';
 import { certificateAuthoritySteps } from '../steps/access-steps.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
 import type { ZoneFacts } from '../layout/facts.ts';
+import { withSettings } from '../layout/former-settings.ts';
 import { initialZoneLayout } from '../layout/layout.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import {
@@ -74,7 +75,7 @@ export function planMigration(
   );
   const planned = authorities.map((step) => placeholderEntry(manifest, step));
   const borders = borderReplacements(
-    { ...manifest, facts, imageId, made: [...made, ...planned] },
+    { ...withSettings(manifest, { temporal }), imageId, made: [...made, ...planned] },
     userDataOf,
   );
   const replaced = borders.flatMap(({ remove }) => remove.parts.map(({ step }) => step));

@@ -4,8 +4,6 @@ import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { ownProperty } from '../../input/parse.ts';
 import { maxDirectors } from '../layout/addresses.ts';
-import { withSettings } from '../layout/former-settings.ts';
-import { initialZoneLayout } from '../layout/layout.ts';
 import { selectorForMachineResources, machineStepIdPrefix } from '../layout/machine-names.ts';
 import {
   compareWorkerNodesWithPools,
@@ -27,7 +25,6 @@ import {
 } from '../state/manifest.ts';
 import { balancerPortUpdates } from '../steps/border-steps.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
-import { securityGroupSteps } from '../steps/security-groups.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
 import {
   encryptionTurnedOffIssues,
@@ -43,6 +40,14 @@ import { placeholderEntry } from './migrate.ts';
 import { planMachineRemoval, type RemovePlan } from './remove.ts';
 import { hasResourcesToTakeOver, planSameAddressReplacement } from './replace-in-slot.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from './replace.ts';
+import type { SettingsRequest } from './settings-request.ts';
+import {
+  assertBordersReconnectFirst,
+  manifestWithRequest,
+  planSettingsUpdate,
+  securityGroupStepsDuringUpdate,
+  type SettingsPlan,
+} from './update-settings.ts';
 import { planDirectorOrBorderChanges, type PlannedMachineChange } from './update-core.ts';
 
 /**
@@ -215,7 +220,7 @@ function newPoolLabels(before: ZoneSpec, after: ZoneSpec, pool: number): Tags {
   return hasChanged && after.workers.length >= before.workers.length ? is : was;
 }
 
-export interface UpdateRequest {
+export interface UpdateRequest extends SettingsRequest {
   /** The new spec. */
   readonly spec: ZoneSpec;
   readonly imageId: string;
@@ -230,6 +235,8 @@ export interface UpdatePlan {
   readonly labels: readonly LabelPlan[];
   /** Changes to AWS tags. Absent if there are none. */
   readonly tags?: TagChanges | undefined;
+  /** Set if the update changes `monitoring`, `https` or another setting of `update-settings.ts`, or finishes doing so. */
+  readonly settings?: SettingsPlan | undefined;
   readonly moves: readonly PlannedMachineChange[];
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
@@ -252,6 +259,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly labels?: number;
   /** Number of security groups whose rules change. Absent in plans of earlier releases. */
   readonly rules?: number;
+  /** True if the plan has `settings`. */
+  readonly changesSettings?: true | undefined;
   /** True if etcd is backed up before the update, because a director will be removed. */
   readonly backsUp?: boolean;
   /** The index range in `moves` of the entries that only add a worker node. `to` is exclusive. */
@@ -270,11 +279,11 @@ export interface ZoneUpdatePlanSummary extends Pick<
  */
 export function planUpdate(
   manifest: ZoneManifest,
-  { spec: given, imageId }: UpdateRequest,
+  { spec: given, imageId, ...request }: UpdateRequest,
   userDataOf: RenderUserData,
 ): UpdatePlan {
   assertZoneActive(manifest);
-  const { zone, domain, facts, made } = manifest;
+  const { zone, domain, made } = manifest;
   const spec = withKubernetesDefaults(given, manifest.spec.kubernetes);
   const issues = [
     ...encryptionTurnedOffIssues(manifest, spec),
@@ -282,7 +291,8 @@ export function planUpdate(
     ...directorSlotIssues(manifest.spec, spec),
   ];
   if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
-  const groups = facts === undefined ? [] : securityGroupSteps(initialZoneLayout(spec, facts));
+  const next = manifestWithRequest(manifest, { ...request, spec, imageId });
+  const groups = securityGroupStepsDuringUpdate(next);
   const rules = [
     ...planResourceUpdates(
       made,
@@ -290,25 +300,38 @@ export function planUpdate(
     ),
     ...balancerPortUpdates(made, spec),
   ];
+  const settings = planSettingsUpdate(manifest, { ...request, spec, imageId }, rules);
   const { labels, then } = planRelabelling(manifest, spec);
   const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
   const encryption = planSecretsEncryption(manifest, spec);
   const withKey = [...then.made, ...(encryption?.key ?? []).map((step) => placeholderEntry(manifest, step))];
-  const directors = planDirectorOrBorderChanges(
-    { ...withSettings(then, { spec }), made: withKey, imageId },
-    'director',
-    userDataOf,
-  );
+  const directors = planDirectorOrBorderChanges({ ...next, made: withKey }, 'director', userDataOf);
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
+  assertBordersReconnectFirst(next, moves, labels.length > 0);
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged = isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups);
-  const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption }));
+  const hash = sha256Hex(
+    canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption, settings }),
+  );
   const { encryptSecrets } = spec.kubernetes;
-  return { zone, domain, rules, labels, tags, moves, watch, backups, encryptSecrets, encryption, hash };
+  return {
+    zone,
+    domain,
+    rules,
+    labels,
+    tags,
+    settings,
+    moves,
+    watch,
+    backups,
+    encryptSecrets,
+    encryption,
+    hash,
+  };
 }
 
 /** Rejects a director count that changes the number of director addresses, which machines read only at boot. */
@@ -328,6 +351,7 @@ export const summarizeUpdatePlan = ({
   rules,
   labels,
   tags,
+  settings,
   moves,
   watch,
   encryptSecrets,
@@ -343,6 +367,7 @@ export const summarizeUpdatePlan = ({
   encryption,
   rules: rules.length,
   labels: labels.length,
+  changesSettings: settings && true,
   // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is
   // replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),

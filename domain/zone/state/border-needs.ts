@@ -57,7 +57,8 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   UpdateZone: {
     fenced: true,
     activities: [...REMOVING, ...activityNamesForResourceKinds('node-labels'), 'node.labels'],
-    optional: ENCRYPTING_SECRETS,
+    // `resources.*` are called only after the borders have an image that serves them.
+    optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready'],
   },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },

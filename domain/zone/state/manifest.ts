@@ -4,6 +4,7 @@ import { dependenciesOf } from '../../plan.ts';
 import { kinds, KINDS_HANDLED_ON_BORDER, type Kind } from '../../resources/index.ts';
 import { ownerSchema } from '../../resources/resource.ts';
 import { declareStoredFormat } from '../../store/formats.ts';
+import { pendingResourcesSchema } from '../kubernetes/resource-changes.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
 import type { ZonePlan } from '../operations/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
@@ -62,6 +63,16 @@ export const zoneManifestSchema = z.object({
         instances: z.array(z.string()),
       }),
     )
+    .optional(),
+  /** Earlier images that directors and worker nodes may keep, because only the borders needed the current one. */
+  keptImages: z.array(z.string()).optional(),
+  /** Present from the first change that an update of the settings makes until the last. */
+  settingsUpdate: z
+    .object({
+      resources: pendingResourcesSchema.optional(),
+      /** Set if the tags for in-cluster controllers have to be added or removed. */
+      controllerTags: z.literal(true).optional(),
+    })
     .optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),

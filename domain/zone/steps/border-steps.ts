@@ -1,5 +1,7 @@
 /** Adds borders to a zone's public DNS records and load balancer, and removes them. */
 import type { PlanOf } from '../../resources/index.ts';
+import { hasWildcardRecord, PUBLIC_DNS_STEP } from '../dns/dns-steps.ts';
+import type { ZoneLayout } from '../layout/layout.ts';
 import { planResourceUpdate, type ResourceUpdate } from '../operations/amend.ts';
 import { balancerStep, balancerPorts } from './load-balancer-steps.ts';
 import type { ManifestEntry } from '../state/manifest.ts';
@@ -64,4 +66,19 @@ export function balancerPortUpdates(made: readonly ManifestEntry[], spec: ZoneSp
     part &&
     planResourceUpdate(part, { ...(part.plan as Balancer), ports: balancerPorts({ spec }, 'border') });
   return amendment === undefined ? [] : [amendment];
+}
+
+/** Returns the in-place update that adds or removes the wildcard record. It points where the borders' name does now. */
+export function wildcardRecordUpdates(made: readonly ManifestEntry[], layout: ZoneLayout): ResourceUpdate[] {
+  const entry = made.find(({ step }) => step === PUBLIC_DNS_STEP);
+  if (entry === undefined) return [];
+  const plan = entry.plan as Names;
+  const wildcard = `*.${layout.domain}`;
+  const records = plan.records.flatMap((record) => {
+    if (record.name === wildcard) return [];
+    const isCopied = record.name === `border.${layout.domain}` && hasWildcardRecord(layout);
+    return isCopied ? [record, { ...record, name: wildcard }] : [record];
+  });
+  const update = planResourceUpdate(entry, { ...plan, records });
+  return update === undefined ? [] : [update];
 }

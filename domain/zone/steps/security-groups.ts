@@ -10,6 +10,7 @@ import {
   loadBalancedRoles,
   balancerSecurityGroupRules,
 } from './load-balancer-steps.ts';
+import type { MachineSettings } from '../layout/machine-config.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 import { VPC_STEP } from './network-steps.ts';
 import {
@@ -34,15 +35,26 @@ const DISCOVERY_PEER = 2390;
 const KUBELET = 10_250;
 const SSH = 22;
 
-/** A security group with its rules for each machine role and load balancer. */
-export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
-  ...MACHINE_ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
+/**
+ * A security group with its rules for each machine role and load balancer.
+ *
+ * @param former the settings of borders that have yet to be replaced, whose egress ports stay open
+ */
+export const securityGroupSteps = (
+  layout: ZoneLayout,
+  former: readonly MachineSettings[] = [],
+): PlannedStep[] => [
+  ...MACHINE_ROLES.flatMap((role) =>
+    groupSteps(layout, role, withHosts(layout, RULES[role](layout, former))),
+  ),
   ...loadBalancedRoles(layout).flatMap((role) =>
     groupSteps(layout, `${role}-balancer`, balancerSecurityGroupRules(layout, role)),
   ),
 ];
 
-const RULES: Readonly<Record<MachineRole, (layout: ZoneLayout) => SecurityGroupRuleSet>> = {
+const RULES: Readonly<
+  Record<MachineRole, (layout: ZoneLayout, former: readonly MachineSettings[]) => SecurityGroupRuleSet>
+> = {
   border: borderRules,
   director: directorRules,
   worker: workerRules,
@@ -61,7 +73,7 @@ const COMMON: readonly PlannedSecurityGroupRule[] = [
   udpRule(123, ANY_IPV4_PEER, 'time'),
 ];
 
-function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
+function borderRules(layout: ZoneLayout, former: readonly MachineSettings[]): SecurityGroupRuleSet {
   const { spec, facts } = layout;
   return {
     ingress: [
@@ -80,7 +92,7 @@ function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
     ],
     egress: [
       ...COMMON,
-      ...customPortEgress(layout),
+      ...customPortEgress([...former, { spec, temporal: facts.temporal }]),
       tcpRule(API, securityGroupPeer('director'), 'API server'),
       tcpRule(ETCD_CLIENT, securityGroupPeer('director'), 'health of etcd'),
       tcpRule(DISCOVERY_CLIENT, securityGroupPeer('director'), 'discovery'),
@@ -101,14 +113,16 @@ function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
 /**
  * Egress from a border to the OpenID provider, the ACME server and Temporal, if they use ports other than 80 and 443.
  */
-function customPortEgress({ spec, facts }: ZoneLayout): PlannedSecurityGroupRule[] {
+function customPortEgress(all: readonly MachineSettings[]): PlannedSecurityGroupRule[] {
   const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
-  const asked = new Map([
-    [portOf(spec.signIn?.issuer), 'who people are'],
-    [portOf(spec.https?.directory), 'certificates'],
-    // The border's Temporal worker polls this port.
-    [Number(facts.temporal.address.split(':').at(-1)), 'Temporal'],
-  ]);
+  const asked = new Map(
+    all.flatMap(({ spec, temporal }): [number, string][] => [
+      [portOf(spec.signIn?.issuer), 'who people are'],
+      [portOf(spec.https?.directory), 'certificates'],
+      // The border's Temporal worker polls this port.
+      [Number(temporal.address.split(':').at(-1)), 'Temporal'],
+    ]),
+  );
   return [...asked].flatMap(([port, what]) =>
     [80, 443].includes(port) ? [] : [tcpRule(port, ANY_IPV4_PEER, what)],
   );
