@@ -134,6 +134,7 @@ export const GATE_FILES = {
     'test/zone/hosts.test.ts': 5,
     'test/zone/node-router.test.ts': 4,
     'test/zone/monitoring.test.ts': 4,
+    'test/zone/settings.test.ts': 15,
     'test/zone/examples.test.ts': 6,
     'test/zone/add-ons.test.ts': 7,
     'test/zone/upgrade.test.ts': 5,

@@ -63,10 +63,11 @@ export class OwnZone {
     });
   }
 
-  /** Applies changes to the zone file, which later calls keep, and returns its path. */
+  /** Applies changes to the zone file, which later calls keep, and returns its path. `undefined` removes a key. */
   file(changes: Changes): string {
     for (const [path, value] of Object.entries(changes))
-      this.#document.setIn(path.split('.'), this.#document.createNode(value));
+      if (value === undefined) this.#document.deleteIn(path.split('.'));
+      else this.#document.setIn(path.split('.'), this.#document.createNode(value));
     return this.write('zone.yaml', String(this.#document));
   }
 
