@@ -3,14 +3,19 @@ import type { KubernetesApis } from '../../activities/cloud/kubernetes/pods.ts';
 import type { BudgetOptions, DrainCase, PodOptions } from './drain-cases.ts';
 
 /** Creates the node, namespace, pods and disruption budgets of one drain case. */
-export async function createDrainCase(cluster: KubernetesApis, at: number, options: DrainCase) {
+export async function createDrainCase(
+  cluster: KubernetesApis,
+  at: number,
+  options: DrainCase,
+  existing?: string,
+) {
   const instanceId = `i-${String(at).padStart(17, '0')}`;
   const node = `${instanceId}.worker.zone.local`;
-  const namespace = `case-${at}`;
+  const namespace = existing ?? `case-${at}`;
   const { core } = cluster;
   const spec = { providerID: `aws:///us-east-1a/${instanceId}` };
   const { metadata } = await core.createNode({ body: { metadata: { name: node }, spec } });
-  await core.createNamespace({ body: { metadata: { name: namespace } } });
+  if (existing === undefined) await core.createNamespace({ body: { metadata: { name: namespace } } });
   for (const [name, pod] of Object.entries(options.pods))
     await addPod(cluster, { namespace, node, name }, pod);
   for (const [name, budget] of Object.entries(options.budgets ?? {}))

@@ -289,7 +289,7 @@ suite('draining a node', () => {
     }
     test("is listed with the node's other pods, regardless of page size", async () => {
       const others = { job: { phase: 'Succeeded' }, dns: { controller: 'DaemonSet' } };
-      const { node } = await createDrainCase(api(), 904, { ...three, pods: { ...three.pods, ...others } });
+      const { node } = await createInstances(904, others);
       const seen = await inActivity(() => checks()['nodes.look']({}));
       const mine = seen.find((one) => one.node === node);
       assert.equal(mine?.pods, 4);
@@ -304,10 +304,30 @@ suite('draining a node', () => {
     });
 
     const blockers = ({ blocked }: DrainResult) => blocked.map(({ pod, by }) => `${pod.split('/')[1]} ${by}`);
-    const podsOf = async (own: string) => (await api().core.listNamespacedPod({ namespace: own })).items;
+    const podsOf = async (own: string) =>
+      (await api().core.listNamespacedPod({ namespace: own, labelSelector: SERVICE_LABEL })).items;
+
+    /** Replaces the instances of an earlier test: services have only one namespace. */
+    async function createInstances(at: number, others = {}) {
+      await api().core.deleteCollectionNamespacedPod({ namespace, labelSelector: SERVICE_LABEL });
+      await api().policy.deleteCollectionNamespacedPodDisruptionBudget({ namespace });
+      return createDrainCase(api(), at, { ...three, pods: { ...three.pods, ...others } }, namespace);
+    }
+
+    test('in another namespace is an ordinary pod with copied labels', async () => {
+      const pods = { 'web-1': { labels: numbered(1) } };
+      const { namespace: own, ...target } = await createDrainCase(api(), 905, {
+        ...three,
+        budgets: {},
+        pods,
+      });
+      await route([1], 300);
+      assert.deepEqual(blockers(await drain(target)), []);
+      assert.deepEqual(await podsOf(own), []);
+    });
 
     test('is evicted once routers have dropped it and its connections have closed', async () => {
-      const { namespace: own, ...target } = await createDrainCase(api(), 902, three);
+      const { namespace: own, ...target } = await createInstances(902);
       await route([1, 2, 3], 300);
       // The budget's status lags behind the deregistration, but no second instance may be deregistered.
       for (const reason of [/just been deregistered/, /still registered/]) {
@@ -332,7 +352,7 @@ suite('draining a node', () => {
     });
 
     test('is registered again if the removal is undone, and deregistered by the next removal', async () => {
-      const { namespace: own, ...target } = await createDrainCase(api(), 903, three);
+      const { namespace: own, ...target } = await createInstances(903);
       await route([1, 2, 3], 0);
       const withdrawal = handlerRunner('node-withdrawal', nodeDeregistrationHandler(access()));
       const owner = uniqueOwner('withdrawal');

@@ -2,6 +2,7 @@ import type { CoreV1Api, CoreV1Event, V1Pod, V1PodDisruptionBudget } from '@kube
 import { SERVICE_LABEL, DEREGISTERED_ANNOTATION } from '../../../domain/discovery/values.ts';
 import { allPages } from '../../../domain/pagination.ts';
 import { whyPodIsNotReady, type PodStatusView } from '../../../domain/failures/pod.ts';
+import { SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
 import type {
   DisruptionBudgetView,
   LabelSelector,
@@ -61,7 +62,8 @@ function budgetView({ metadata, spec, status }: V1PodDisruptionBudget): Disrupti
 export function summarizePod({ metadata, spec, status }: V1Pod): PodView {
   const { annotations = {}, labels = {}, deletionTimestamp } = metadata ?? {};
   const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true)?.kind;
-  const service = labels[SERVICE_LABEL];
+  // A pod elsewhere may have copied the labels, but no router sends it traffic and the border may not annotate it.
+  const service = metadata?.namespace === SERVICES_NAMESPACE ? labels[SERVICE_LABEL] : undefined;
   return {
     pod: `${metadata?.namespace}/${metadata?.name}`,
     uid: metadata?.uid ?? '',
