@@ -2,6 +2,7 @@ import type { Client } from '@temporalio/client';
 import { controllerTagMutations } from './zone/controller-tag-mutations.ts';
 import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
 import { recoverySetMutations } from './etcd/recovery-set-mutations.ts';
+import { borderAdminQueries } from './pki/border-admin-queries.ts';
 import { backupKeyMutations } from './pki/backup-key-mutations.ts';
 import { replicaMutations, replicaQueries, type Replica } from './etcd/replica-mutations.ts';
 import { retentionMutations } from './etcd/retention-mutations.ts';
@@ -174,6 +175,7 @@ export const createPkiActivities = (
   return {
     ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
     ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
+    ...asReadOnlyActivities(borderAdminQueries(clients, settings)),
     ...asReadOnlyActivities(keyQueries(clients, settings)),
     ...asReadOnlyActivities(recoveryKeyQueries(clients, settings)),
     ...guardMutationsWithZoneLock(replicaMutations(clients, settings), permits),
@@ -184,6 +186,7 @@ export const createPkiActivities = (
 export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof objectRestoreQueries> &
+  ReturnType<typeof borderAdminQueries> &
   ReturnType<typeof keyQueries> &
   ReturnType<typeof policyQueries> &
   ReturnType<typeof recoveryKeyQueries> &

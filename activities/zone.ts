@@ -1,5 +1,6 @@
 import type { KINDS_HANDLED_ON_BORDER } from '../domain/resources/index.ts';
 import { backupMutations } from './etcd/backup-mutations.ts';
+import { withAdminAccess } from './zone/admin-access.ts';
 import { bootstrapMutations } from './zone/bootstrap-mutations.ts';
 import { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
 import { clusterResourceMutations } from './zone/cluster-resource-mutations.ts';
@@ -82,14 +83,16 @@ export const createZoneActivities = (
   const all = {
     ...createActivitiesForResourceKinds(handlers, settings),
     ...guardMutationsWithZoneLock(
-      { ...createZoneMutations(access), ...etcdReconcileMutations(handlers, settings) },
+      { ...withAdminAccess(access, createZoneMutations), ...etcdReconcileMutations(handlers, settings) },
       settings.permits,
     ),
-    ...asReadOnlyActivities({
-      ...createZoneQueries(access),
-      ...objectRestoreQueries(access.kubernetes, access.backups),
-      ...storedResourceQueries(access.kubernetes, access.backups.s3),
-    }),
+    ...asReadOnlyActivities(
+      withAdminAccess(access, (given) => ({
+        ...createZoneQueries(given),
+        ...objectRestoreQueries(given.kubernetes, given.backups),
+        ...storedResourceQueries(given.kubernetes, given.backups.s3),
+      })),
+    ),
   };
   return {
     ...all,

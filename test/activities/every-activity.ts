@@ -36,9 +36,14 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
   const queries = { ...createAwsQueries(clients, {}, settings), ...createZoneQueries(access) };
   const isQuery = ([name]: [string, unknown]) =>
     name in queries ||
-    ['objects.plan', 'recovery.keyOpens', 'schedule.matches', 'secrets.open', 'watch.enabled'].includes(
-      name,
-    ) ||
+    [
+      'border.grantAdmin',
+      'objects.plan',
+      'recovery.keyOpens',
+      'schedule.matches',
+      'secrets.open',
+      'watch.enabled',
+    ].includes(name) ||
     /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {

@@ -12,6 +12,8 @@ import type { accessMutations } from '../../activities/pki/access-mutations.ts';
 import type { InputWithZoneLockLease } from '../../activities/runtime/wrappers.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { ADMIN_ACTIVITIES } from '../../domain/zone/kubernetes/border-rights.ts';
+import { scheduleWithAdminCertificate } from './admin-certificates.ts';
 import { withTaskQueue } from './queues.ts';
 
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
@@ -94,11 +96,10 @@ export function scheduleActivityByName(
   zone?: string,
 ): Promise<unknown> {
   const outsideZones = PKI_ACTIVITIES.includes(name) ? TASK_QUEUES.pki : TASK_QUEUES.aws;
-  return scheduleActivity(
-    name,
-    [input],
-    withTaskQueue(zone === undefined ? outsideZones : zoneQueue(zone), options),
-  );
+  const onQueue = withTaskQueue(zone === undefined ? outsideZones : zoneQueue(zone), options);
+  return zone !== undefined && ADMIN_ACTIVITIES.includes(name)
+    ? scheduleWithAdminCertificate(name, input as object, onQueue, zone)
+    : scheduleActivity(name, [input], onQueue);
 }
 
 /** Schedules an activity by name, with the operation's lease added to its input. */

@@ -8,6 +8,7 @@ import {
 import type { FailureType } from '../../domain/errors.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
+import { ADMIN_CERTIFICATE_NEEDED } from '../../domain/zone/kubernetes/border-rights.ts';
 
 /** Type of the failure that ends an operation without a rollback. */
 export const NO_ROLLBACK_FAILURE_TYPE = 'Kept';
@@ -27,7 +28,7 @@ export function foreignResourceIds(error: unknown): readonly string[] {
 /** The zonewright failure type of an error, unwrapped from Temporal's failure chain. */
 export function failureType(error: unknown): string {
   if (error instanceof ApplicationFailure && error.type && error.type !== NO_ROLLBACK_FAILURE_TYPE) {
-    if (error.type === UNREGISTERED_ACTIVITY) return 'GateFailed';
+    if (error.type === UNREGISTERED_ACTIVITY || error.type === ADMIN_CERTIFICATE_NEEDED) return 'GateFailed';
     // Polling activities throw `NotYet` to be retried, so a workflow sees it only after the wait has timed out.
     return error.type === 'NotYet' ? 'GaveUp' : error.type;
   }
