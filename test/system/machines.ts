@@ -15,6 +15,7 @@ import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { machineNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
+import { ensureAdminKubeconfig } from './admin-kubeconfig.ts';
 import { sandbox } from './cli.ts';
 import { collectPages } from '../../domain/pagination.ts';
 
@@ -92,9 +93,13 @@ export const inside = async (machine: Machine, ...command: string[]): Promise<st
 export const bootTime = async (machine: Machine): Promise<string> =>
   (await inside(machine, 'cut', '-d', ' ', '-f', '22', '/proc/1/stat')).trim();
 
-/** Runs `kubectl` on the border, with the credentials of the zone's Temporal worker. */
-export const kubectl = (border: Machine, ...args: string[]): Promise<string> =>
-  inside(border, 'kubectl', '--kubeconfig', '/etc/zonewright/operator.kubeconfig', ...args);
+/** Returns the path of a `cluster-admin` kubeconfig on the border. */
+export const adminKubeconfig = (border: Machine): Promise<string> =>
+  ensureAdminKubeconfig((...command) => inside(border, ...command));
+
+/** Runs `kubectl` on the border, as `cluster-admin`. */
+export const kubectl = async (border: Machine, ...args: string[]): Promise<string> =>
+  inside(border, 'kubectl', '--kubeconfig', await adminKubeconfig(border), ...args);
 
 interface Node {
   readonly metadata: { readonly name: string };

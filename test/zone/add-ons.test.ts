@@ -8,7 +8,14 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
-import { nsenterCommand, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
+import {
+  adminKubeconfig,
+  nsenterCommand,
+  inside,
+  kubectl,
+  withEc2,
+  type Machine,
+} from '../system/machines.ts';
 import { awsProxy, good, root, until } from '../system/cli.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { sandboxAddOns, importImages, DIARY } from './add-ons.ts';
@@ -27,12 +34,12 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
   let worker: Machine;
   const workers: string[] = [];
   const runKubectl = (words: string) => kubectl(border, ...words.split(' '));
-  const apply = (...items: object[]) =>
+  const apply = async (...items: object[]) =>
     inside(
       border,
       'sh',
       '-c',
-      'echo "$0" | kubectl --kubeconfig /etc/zonewright/operator.kubeconfig apply -f -',
+      `echo "$0" | kubectl --kubeconfig ${await adminKubeconfig(border)} apply -f -`,
       JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
     );
   const waitForField = (object: string, path: string) =>

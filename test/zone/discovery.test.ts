@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
-import { inside, kubectl, type Machine } from '../system/machines.ts';
+import { adminKubeconfig, inside, kubectl, type Machine } from '../system/machines.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { good, json } from '../system/cli.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
@@ -130,7 +130,7 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
       border,
       'sh',
       '-c',
-      `echo ${file.replaceAll('$', '\\$')} | kubectl --kubeconfig /etc/zonewright/operator.kubeconfig apply -f -`,
+      `echo ${file.replaceAll('$', '\\$')} | kubectl --kubeconfig ${await adminKubeconfig(border)} apply -f -`,
     );
     await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
     await eventually(
@@ -177,12 +177,13 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
     const pod = `${SERVICE}-6`;
     const load = startHttpLoadGenerator({ url: url(), rate: 100, keepAlive: true });
     t.after(() => load.stop());
+    const kubeconfig = await adminKubeconfig(border);
     const script = (change: string, isDone: string) => `
       etcd() { ${etcdctl().join(' ')} "$@"; }
       now() { date +%s%3N; }
       revision() { etcd get --prefix /routers/ --print-value-only | sed 's/.*"revision":\\([0-9]*\\).*/\\1/'; }
       change() { etcd get /services/${SERVICE}/scheme -w fields | sed -n 's/^"ModRevision" : //p'; }
-      kubectl --kubeconfig /etc/zonewright/operator.kubeconfig annotate pod ${pod} ${change} >/dev/null
+      kubectl --kubeconfig ${kubeconfig} annotate pod ${pod} ${change} >/dev/null
       begin=$(now)
       until ${isDone}; do :; done; announced=$(now); wanted=$(change)
       until [ "$(revision)" -ge "$wanted" ]; do :; done; loaded=$(now)

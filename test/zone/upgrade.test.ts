@@ -11,7 +11,7 @@ import type { Documents } from '../../clients/terminal/documents.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { startHttpLoadGenerator, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
-import { inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
+import { adminKubeconfig, inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/cli.ts';
 import { lookup } from './own-zone.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
@@ -103,7 +103,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
         hostPath: { path: '/tmp/ledger' },
       },
     };
-    const apply = 'kubectl --kubeconfig /etc/zonewright/operator.kubeconfig apply -f -';
+    const apply = `kubectl --kubeconfig ${await adminKubeconfig(border)} apply -f -`;
     await inside(border, 'sh', '-c', `echo '${JSON.stringify(volume)}' | ${apply}`);
     const refused = await upgrade('--plan');
     assert.notEqual(refused.code, 0);
