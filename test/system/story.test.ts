@@ -336,7 +336,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
       [],
     );
     const expected =
-      /^(delegation-set |kms-key |s3-prefix [\w-]+\/(operations\/|zones\/zone03 \(3\)|bakes\/|recipes |services ))/;
+      /^(delegation-set |kms-key |s3-prefix [\w-]+\/(audit\/|operations\/|zones\/zone03 \(3\)|bakes\/|recipes |services ))/;
     assert.deepEqual(
       without(now, empty).filter((item) => !expected.test(item)),
       [],

@@ -69,7 +69,9 @@ suite('workers', { timeout: 1_800_000 }, () => {
     const items = await inventory();
     const keys = await keysBelow(`zones/${ZONE}/`);
     return [
-      ...items.filter((item) => !/ (\S+\/)?((operations|keepers?)\/|(services|zones\/\w+) \()/.test(item)),
+      ...items.filter(
+        (item) => !/ (\S+\/)?((audit|operations|keepers?)\/|(services|zones\/\w+) \()/.test(item),
+      ),
       ...keys.filter((key) => key !== 'services.json' && !key.startsWith('revisions/')),
     ].toSorted();
   };

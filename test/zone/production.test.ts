@@ -27,7 +27,7 @@ const ZONE = 'zone06';
 const NAMES = ['border-0', 'border-1', 'director-0', 'director-1', 'director-2', 'worker-0', 'worker-1'];
 /** Resources that outlive a zone, including the records of operations. */
 const OUTLIVES_ZONE =
-  /^(delegation-set |kms-key |image |snapshot |s3-prefix [\w-]+\/(operations\/|zones\/|bakes\/|recipes |services ))/;
+  /^(delegation-set |kms-key |image |snapshot |s3-prefix [\w-]+\/(audit\/|operations\/|zones\/|bakes\/|recipes |services ))/;
 
 suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-production-'));

@@ -37,6 +37,9 @@ export const LOST_ZONE = 'zone14';
 /** Only the first run creates these: content-addressed objects, the environment's record, and a wiped zone's fence. */
 const CREATED_ONCE = new RegExp(`^[^/]+/(services|zones/${LOST_ZONE})?$`);
 
+/** A director uploads its audit log on a timer, so a short run may or may not leave one. */
+const isAuditLog = ({ kind, id }: InventoryItem): boolean => kind === 's3-prefix' && id.includes('/audit/');
+
 /** The account's first zone creates these for all zones, so they count as part of the end state even if they existed. */
 const SHARED = new Set(['delegation-set', 'kms-key']);
 
@@ -54,7 +57,9 @@ export function endState(
     kind === 's3-prefix' && !id.includes('/operations/') && own.some((word) => id.includes(word));
   const added = after.filter(
     (item) =>
-      !CREATED_ONCE.test(item.id) && (!old.has(keyOf(item)) || SHARED.has(item.kind) || rewritten(item)),
+      !CREATED_ONCE.test(item.id) &&
+      !isAuditLog(item) &&
+      (!old.has(keyOf(item)) || SHARED.has(item.kind) || rewritten(item)),
   );
   const gone = before.filter((item) => !now.has(keyOf(item)));
   return [
