@@ -4,6 +4,7 @@
  * section of `machine.json`. The join agent starts the others from this table.
  */
 import { type Agent, type AgentCertificate, nodeJsAgentExecStartLine } from './machines/agent.ts';
+import { auditLogAgent } from './machines/audit-log.ts';
 import { credentialsAgent } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
 import { externalHostRelayAgent } from './machines/host-relay.ts';
@@ -116,6 +117,7 @@ export const AGENTS = {
   'host-relay': externalHostRelayAgent,
   names: dnsServerAgent,
   'zone-worker': zoneWorker,
+  'audit-log': auditLogAgent,
   ...MONITORING_AGENTS,
   ...LOG_AGENTS,
 } as const satisfies Readonly<Record<string, Agent>>;

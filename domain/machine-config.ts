@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { AGENTS } from './agents.ts';
 import type { Agents, AgentSettings } from './machines/agent.ts';
+import { apiServerSignInSchema } from './machines/api-server.ts';
 import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { MACHINE_ROLES } from './pki/facts.ts';
 import { parseStoredDocument, parseStoredJsonText } from './store/formats.ts';
@@ -72,6 +73,10 @@ const common = z.strictObject({
     }),
     /** Set on the directors of a zone that encrypts its Secrets. They do not start without the key. */
     encryptSecrets: z.literal(true).optional(),
+    /** Set on the directors and worker nodes of a hardened zone. */
+    hardened: z.literal(true).optional(),
+    /** Set on the directors of a zone with `signIn.apiServer`. */
+    signIn: apiServerSignInSchema.optional(),
     dnsIp: z.ipv4(),
     versions: z.record(z.string(), z.string()).default({}),
   }),

@@ -19,6 +19,7 @@ kubernetes:
   version: 1.34.3 # 1.33 to 1.36; the sandbox can get this one prebuilt
   podCidr: 10.64.0.0/16 # each worker node gets a /24
   serviceCidr: 10.96.0.0/16
+  # hardened: false # on by default: audit log, no anonymous access, a limited border; docs/security.md
 
 network:
   nat: single # or: per-availability-zone

@@ -3,6 +3,8 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { MachineMetadata } from '../host/metadata.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
+import { API_SERVER_FLAGS_VARIABLE } from '../../domain/machines/api-server.ts';
+import { apiServerFlags } from './api-server.ts';
 import { etcdQuotaVariables, type UnitFileReader } from './etcd-quota.ts';
 
 /** Environment variables for the image's systemd units, from instance metadata. */
@@ -20,6 +22,7 @@ export const nodeEnvFile = (config: MachineConfig, facts: MachineMetadata): Mach
 /** Environment variables for the image's systemd units, from the machine config. */
 export const clusterEnvFile = (config: MachineConfig, units: UnitFileReader): MachineFile => {
   const { zone, environment, role, slot, cluster } = config;
+  const flags = role === 'director' ? apiServerFlags(cluster) : [];
   return environmentFile('/etc/zonewright/cluster.env', {
     ZW_ZONE: zone,
     ZW_ENVIRONMENT: environment,
@@ -36,6 +39,7 @@ export const clusterEnvFile = (config: MachineConfig, units: UnitFileReader): Ma
     ZW_DISCOVERY_INITIAL_STATE: cluster.discovery.initialState,
     ZW_DISCOVERY_TOKEN: cluster.discovery.token,
     ...etcdQuotaVariables(config, units),
+    ...(flags.length > 0 && { [API_SERVER_FLAGS_VARIABLE]: flags }),
   });
 };
 
@@ -43,14 +47,19 @@ export const clusterEnvFile = (config: MachineConfig, units: UnitFileReader): Ma
 export const providerId = ({ availabilityZone, instanceId }: MachineMetadata): string =>
   `${isExternalHostId(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
 
-function environmentFile(path: string, variables: Readonly<Record<string, string>>): MachineFile {
+/** A list becomes words, which a unit expands into separate arguments with `$NAME`. */
+function environmentFile(
+  path: string,
+  variables: Readonly<Record<string, string | readonly string[]>>,
+): MachineFile {
   const lines = Object.entries(variables).map(([name, value]) => {
     // systemd would interpret quotes, backslashes and newlines.
-    if (!/^[\w.,:/=@+-]*$/.test(value))
+    const words = [value].flat();
+    if (!words.every((word) => /^[\w.,:/=@+-]*$/.test(word)))
       throw new Error(
         `Cannot write "${name}" to "${path}": value ${JSON.stringify(value)} has unsupported characters`,
       );
-    return `${name}=${value}\n`;
+    return `${name}=${words.join(' ')}\n`;
   });
   return { path, text: lines.join('') };
 }

@@ -7,6 +7,8 @@ import type { MachineFile } from '../host/files.ts';
 import type { MachineMetadata } from '../host/metadata.ts';
 import { alertmanagerConfigFiles } from './alerts.ts';
 import { apiProxyConfig } from './api-proxy.ts';
+import { apiServerConfigFiles } from './api-server.ts';
+import { borderRolesFile } from './border-roles.ts';
 import { clusterEnvFile, nodeEnvFile } from './environment.ts';
 import { clusterDnsServiceFile } from './cluster-dns.ts';
 import { containerdConfig } from './containerd.ts';
@@ -63,6 +65,8 @@ function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
   // Each director's controllers use the API server on the same machine.
   const local = 'https://127.0.0.1:6443';
   return [
+    ...apiServerConfigFiles(input.config.cluster),
+    borderRolesFile(input.config),
     clusterDnsServiceFile(input.config),
     kubeconfig('/etc/kubernetes/controller-manager.kubeconfig', local, profile(input, 'controller-manager')),
     kubeconfig('/etc/kubernetes/scheduler.kubeconfig', local, profile(input, 'scheduler')),

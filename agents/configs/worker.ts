@@ -4,11 +4,19 @@ import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { MachineMetadata } from '../host/metadata.ts';
+import { STRONG_CIPHER_SUITES } from './api-server.ts';
 import { providerId } from './environment.ts';
 import { POD_RESOLV_CONF } from './resolvers.ts';
 
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
+
+const KUBELET_HARDENING = {
+  // Threads count too, so this leaves room for a large JVM.
+  podPidsLimit: 16_384,
+  protectKernelDefaults: true,
+  tlsCipherSuites: STRONG_CIPHER_SUITES,
+};
 
 /** Renders the kubelet's config: https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/ */
 export function kubeletConfig(
@@ -41,6 +49,7 @@ export function kubeletConfig(
     shutdownGracePeriod: '0s',
     tlsCertFile: '/etc/kubernetes/pki/kubelet-server.crt',
     tlsPrivateKeyFile: '/etc/kubernetes/pki/kubelet-server.key',
+    ...(config.cluster.hardened && KUBELET_HARDENING),
   };
   const merged = merge(document, profile);
   const file = { path: '/etc/kubernetes/kubelet.yaml', text: stringify(merged) };

@@ -35,6 +35,7 @@ import {
 } from './certificates.ts';
 import type { JoinDependencies } from './machine.ts';
 import { mountDisks } from './disks.ts';
+import { hardenMachine } from './hardening.ts';
 import { restoreEtcd } from './restore.ts';
 import {
   assertApiServerCanEncrypt,
@@ -65,6 +66,7 @@ export async function joinZone(machine: JoinDependencies): Promise<void> {
   await report.enter('hostname');
   setHostname(files, config, facts);
   await assertApiServerCanEncrypt(machine, config);
+  await hardenMachine(machine, config);
   const renewed = await obtainCertificates(machine, config, facts, store);
   const profiles = profilesOf(config, facts);
   writeRenewalMetrics(files, 'join', profiles);

@@ -81,6 +81,7 @@ export async function prepareBakeRequest(
       ...(kubernetes !== undefined && { kubernetes }),
       release: ZONEWRIGHT_VERSION,
       ...(packed.encryptsSecrets && { encryptsSecrets: true }),
+      ...(packed.supportsHardening && { supportsHardening: true }),
     },
   };
   const baked = await withAws(context, async (aws) => {

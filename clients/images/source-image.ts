@@ -2,6 +2,7 @@ import type { DescribeImagesCommandInput, Image } from '@aws-sdk/client-ec2';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { imageEncryptionProblem } from '../../domain/image/encryption-support.ts';
+import { imageHardeningProblem } from '../../domain/image/hardening-support.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../domain/pagination.ts';
@@ -98,7 +99,8 @@ export async function findZoneImage(
     outdatedImageProblem(id, image.tags) ??
     (spec.director.etcdQuotaGib === undefined ? undefined : imageWithoutEtcdQuotaProblem(id, image.tags)) ??
     kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??
-    (spec.kubernetes.encryptSecrets ? imageEncryptionProblem(id, image.tags) : undefined);
+    (spec.kubernetes.encryptSecrets ? imageEncryptionProblem(id, image.tags) : undefined) ??
+    imageHardeningProblem(spec, id, image.tags);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>

@@ -14,11 +14,13 @@ import {
 } from '../../domain/image/archive.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { unitName } from '../../domain/machines/agent.ts';
+import { takesZoneFlags } from '../../domain/machines/api-server.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
+import { hasEncryptionFlags } from '../../domain/pki/secrets-encryption.ts';
 import { IMAGE_FEATURES, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { withoutRecipeCredentials } from '../credentials-in-files.ts';
-import { recipeEncryptsSecrets } from './encryption-flags.ts';
+import { apiServerCommandOfRecipe } from './api-server-command.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './validate.ts';
 import { readRecipe } from './read-recipe.ts';
@@ -39,6 +41,7 @@ export interface PackedRecipe {
   /** Optional features that the recipe offers but this image omits. */
   readonly lacks: readonly ImageFeature[];
   readonly encryptsSecrets: boolean;
+  readonly supportsHardening: boolean;
   /** The recipe's identity: a SHA-256 over the paths, modes and contents of all its files. */
   readonly digest: string;
   readonly archivePath: string;
@@ -74,10 +77,12 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   const archivePath = join(cache, 'recipes', `${digest}.tar.gz`);
   const packed = (await readPacked(archivePath, hashes)) ?? (await packTo(archivePath, entries));
   await hashes.save();
+  const apiServerCommand = await apiServerCommandOfRecipe(sources);
   return {
     recipe,
     lacks,
-    encryptsSecrets: await recipeEncryptsSecrets(sources),
+    encryptsSecrets: hasEncryptionFlags(apiServerCommand),
+    supportsHardening: takesZoneFlags(apiServerCommand),
     digest,
     archivePath,
     ...packed,

@@ -173,6 +173,11 @@ const notesOn = ({
           'note: Secrets will not be encrypted at rest, because the image is not known to support "kubernetes.encryptSecrets"\n',
         ]
       : []),
+    ...(kubernetes.hardened === undefined
+      ? [
+          'note: the zone will not be hardened, because the image is not known to support "kubernetes.hardened"\n',
+        ]
+      : []),
     ...(isFirstFree
       ? [
           `note: ${zoneName(zone)} is the first free zone name; add "zone: ${zone}" to the zone file, because later updates require it\n`,

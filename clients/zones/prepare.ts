@@ -6,6 +6,7 @@ import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { imageEncryptsSecrets, RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
+import { imageSupportsHardening, recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
 import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
@@ -77,12 +78,14 @@ export async function prepareZone(
     renderInitialResources(sources, dirname(file), helm),
   );
   const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
-  const [naming, { architecture, kubernetes: _, release, encryptsSecrets, ...image }] = await Promise.all([
-    checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
-    resolveZoneImage(context, aws, read, file, options),
-  ]);
+  const [naming, { architecture, kubernetes: _, release, encryptsSecrets, supportsHardening, ...image }] =
+    await Promise.all([
+      checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
+      resolveZoneImage(context, aws, read, file, options),
+    ]);
   const spec = withKubernetesDefaults(given, {
     encryptSecrets: encryptsSecrets || undefined,
+    hardened: supportsHardening || undefined,
   });
   const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
@@ -150,6 +153,8 @@ type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
     readonly release?: string | undefined;
     /** Whether the image is known to support `kubernetes.encryptSecrets`. */
     readonly encryptsSecrets: boolean;
+    /** Whether the image is known to support `kubernetes.hardened`. */
+    readonly supportsHardening: boolean;
   };
 
 const factsIn = ({ architecture, kubernetes }: ImageArchAndVersion): ImageArchAndVersion => ({
@@ -175,6 +180,7 @@ export async function resolveZoneImage(
         imageOwner: found.owner,
         release: zonewrightVersionOfImage(found.tags),
         encryptsSecrets: imageEncryptsSecrets(found.tags),
+        supportsHardening: imageSupportsHardening(found.tags),
       };
     throw new InvalidInput(file, [{ path: 'image.id', value: id, expected: found.expected }]);
   }
@@ -187,6 +193,7 @@ export async function resolveZoneImage(
         imageId: found.id,
         release: zonewrightVersionOfImage(found.tags),
         encryptsSecrets: imageEncryptsSecrets(found.tags),
+        supportsHardening: imageSupportsHardening(found.tags),
       };
     const none = 'the recipe digest of a verified image, as "zonewright image list --json" shows it';
     throw new InvalidInput(file, [
@@ -203,14 +210,21 @@ export async function resolveZoneImage(
     ...(onProgress === undefined ? {} : { onProgress }),
   });
   const facts = factsIn(bake.input.content.recipe);
-  const { encryptsSecrets } = bake.packed;
+  const { encryptsSecrets, supportsHardening } = bake.packed;
   const expected =
     kubernetesVersionMismatch(facts.kubernetes, spec.kubernetes.version) ??
-    (spec.kubernetes.encryptSecrets && !encryptsSecrets ? RECIPE_THAT_ENCRYPTS : undefined);
+    (spec.kubernetes.encryptSecrets && !encryptsSecrets ? RECIPE_THAT_ENCRYPTS : undefined) ??
+    recipeHardeningProblem(spec, supportsHardening);
   if (expected !== undefined)
     throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
   const { baked } = bake;
-  return { ...facts, bake, encryptsSecrets, ...(baked === undefined ? {} : { imageId: baked.id }) };
+  return {
+    ...facts,
+    bake,
+    encryptsSecrets,
+    supportsHardening,
+    ...(baked === undefined ? {} : { imageId: baked.id }),
+  };
 }
 
 /** Plans a prepared zone with the given image. */

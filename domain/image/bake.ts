@@ -37,6 +37,8 @@ export const bakeInputsSchema = z.strictObject({
     release: z.string().optional(),
     /** Set if the recipe's API server has the flags that encrypt Secrets. */
     encryptsSecrets: z.literal(true).optional(),
+    /** Set if the recipe's API server takes the flags that depend on the zone file. */
+    supportsHardening: z.literal(true).optional(),
   }),
 });
 export type BakeInputs = z.output<typeof bakeInputsSchema>;

@@ -18,6 +18,8 @@ export const AGENTS_TAG = 'zonewright:agents';
 export const KUBERNETES_TAG = 'zonewright:kubernetes';
 /** Image tag that is `true` if the image's directors can encrypt Secrets. */
 export const ENCRYPTION_TAG = 'zonewright:encrypts-secrets';
+/** Image tag that is `true` if the image supports `kubernetes.hardened` and `signIn.apiServer`. */
+export const HARDENING_TAG = 'zonewright:supports-hardening';
 
 export const BUILDER_STEP: StepName<'instance'> = 'builder';
 export const IMAGE_STEP: StepName<'image'> = 'image';
@@ -103,6 +105,7 @@ const lineage = (id: string, { sourceImageId, recipe }: BakeInputs): Record<stri
   ...(recipe.release === undefined ? {} : { [RELEASE_TAG]: recipe.release }),
   ...(recipe.kubernetes === undefined ? {} : { [KUBERNETES_TAG]: recipe.kubernetes }),
   ...(recipe.encryptsSecrets && { [ENCRYPTION_TAG]: 'true' }),
+  ...(recipe.supportsHardening && { [HARDENING_TAG]: 'true' }),
 });
 
 const agentsIn = ({ lacks = [] }: BakeInputs['recipe']): readonly string[] => {

@@ -1,8 +1,9 @@
 /**
- * The lifecycle rules of the zone store's bucket, as CloudFormation names them. Only index entries expire by default. S3
+ * The lifecycle rules of the zone store's bucket, as CloudFormation names them. Only index entries and audit logs expire by default. S3
  * selects by prefix and age, and cannot tell whether a zone, a backup or a running operation still needs an object.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-properties-s3-bucket-rule.html
  */
+import { AUDIT_LOG_DAYS, AUDIT_STORE_FOLDER } from './audit-log.ts';
 import { OPERATION_INDEX_FOLDER } from './operation-index.ts';
 
 export interface StoreLifecycleRule {
@@ -52,6 +53,14 @@ const DEFAULT_RULES: readonly StoreLifecycleRule[] = [
     // Readers use the entries of the last day, and any older one as evidence that the index is being written.
     ExpirationInDays: 30,
     NoncurrentVersionExpiration: { NoncurrentDays: 1 },
+  },
+  {
+    Id: 'expire-audit-logs',
+    Status: 'Enabled',
+    Prefix: AUDIT_STORE_FOLDER,
+    ExpirationInDays: AUDIT_LOG_DAYS,
+    // An old version is the original of an object that was overwritten, so it stays long enough to be noticed.
+    NoncurrentVersionExpiration: { NoncurrentDays: 30 },
   },
   ...RARELY_READ.map((folder): StoreLifecycleRule => ({
     Id: `transition-${folder}`,

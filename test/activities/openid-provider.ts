@@ -13,6 +13,8 @@ export interface ProviderOptions {
   /** Default: any free port. */
   readonly port?: number;
   readonly clients?: readonly ClientMetadata[];
+  /** Puts the user's claims into ID tokens too, and not only into the userinfo response. */
+  readonly claimsInIdToken?: boolean;
   readonly features?: Configuration['features'];
 }
 
@@ -22,6 +24,8 @@ export class TestProvider {
   readonly #server: Server | TlsServer;
   /** The email address of the user who is signed in. */
   person = 'alice@example.test';
+  /** That user's `groups` claim. */
+  groups: string | readonly string[] | undefined;
 
   private constructor(issuer: string, server: Server | TlsServer, options: ProviderOptions) {
     this.issuer = issuer;
@@ -30,10 +34,17 @@ export class TestProvider {
       clients: [...(options.clients ?? [])],
       features: { devInteractions: { enabled: false }, ...options.features },
       cookies: { keys: ['for this test only'] },
-      claims: { email: ['email', 'email_verified'], profile: ['preferred_username'] },
+      claims: { email: ['email', 'email_verified'], profile: ['preferred_username', 'groups'] },
+      conformIdTokenClaims: options.claimsInIdToken !== true,
       findAccount: (_, sub) => ({
         accountId: sub,
-        claims: () => ({ sub, email: sub, email_verified: true, preferred_username: sub.split('@')[0] }),
+        claims: () => ({
+          sub,
+          email: sub,
+          email_verified: true,
+          preferred_username: sub.split('@')[0],
+          groups: this.groups,
+        }),
       }),
       /** Grants every scope without a consent prompt. */
       async loadExistingGrant({ oidc }) {

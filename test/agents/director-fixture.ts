@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { joinZone } from '../../agents/join/join.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
+import type { MachineConfigInput } from '../../domain/machine-config.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
 import {
   machineConfig,
@@ -33,8 +34,10 @@ const SKIPPED_UNITS: readonly string[] = [BOOTSTRAP, 'zonewright-ssh.service'];
 
 export type Director = Awaited<ReturnType<typeof openDirector>>;
 
-export async function openDirector(privateIp: string) {
-  const machine = makeRoot(machineConfig('director', privateIp));
+/** @param settings overrides of `cluster` in the director's `machine.json` */
+export async function openDirector(privateIp: string, settings: Partial<MachineConfigInput['cluster']> = {}) {
+  const config = machineConfig('director', privateIp);
+  const machine = makeRoot({ ...config, cluster: { ...config.cluster, ...settings } });
   const facts = nodeFacts(privateIp);
   const running = new Map<string, ChildProcess>();
   const tools: Readonly<Record<string, string>> = await obtainAllTools([

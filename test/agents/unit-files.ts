@@ -22,6 +22,8 @@ export function unitCommand(unit: string, variables: Readonly<Record<string, str
   const line = /^ExecStart=((?:.*\\\n)*.*)$/m.exec(unitText(unit))?.[1] ?? '';
   return line
     .replaceAll(/\\\n\s*/g, '')
+    .replaceAll(/ \$([A-Z_]+)\b/g, (_, name: string) => ` ${variables[name] ?? ''}`)
+    .trim()
     .split(/\s+/)
     .map((word) =>
       word.replaceAll(/\$\{(\w+)\}/g, (_, name: string) => {

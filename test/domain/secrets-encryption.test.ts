@@ -7,12 +7,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { deriveSecretboxKey } from '../../activities/pki/secrets-encryption.ts';
 import { assertApiServerCanEncrypt } from '../../agents/join/secrets-encryption.ts';
-import { recipeEncryptsSecrets } from '../../clients/recipes/encryption-flags.ts';
+import { apiServerCommandOfRecipe } from '../../clients/recipes/api-server-command.ts';
 import { updatePlanText } from '../../clients/requests/update-plan.ts';
 import type { Costs } from '../../domain/costs.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
+import { hasEncryptionFlags } from '../../domain/pki/secrets-encryption.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import {
   restoreEncryptsSecrets,
@@ -142,14 +143,14 @@ test("a recipe supports it only if the API server's effective command has the fl
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-units-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const supports = (...texts: string[]) =>
-    recipeEncryptsSecrets(
+    apiServerCommandOfRecipe(
       texts.map((text, at) => {
         const file = join(folder, String(at));
         writeFileSync(file, text);
         const dropIn = `root/etc/systemd/system/kube-apiserver.service.d/${at}.conf`;
         return { path: at === 0 ? 'units/kube-apiserver.service' : dropIn, file, mode: 0o644 };
       }),
-    );
+    ).then(hasEncryptionFlags);
   assert.equal(await supports(UNIT), true);
   assert.equal(await supports(UNIT, '[Service]\nLimitNOFILE=1\n'), true);
   assert.equal(await supports(OLD_UNIT, UNIT), true);

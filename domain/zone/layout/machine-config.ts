@@ -3,6 +3,7 @@ import { agentSettingsFor } from '../../machines/agent.ts';
 import { DISK_DIRECTORIES, etcdMemberName, type MachineConfigInput } from '../../machine-config.ts';
 import { directorAddresses, maxDirectors } from './addresses.ts';
 import { machinesWithRole, type MachinePlan, type ZoneLayout } from './layout.ts';
+import { apiServerSignInSetting, routerSignIn } from '../spec/sign-in.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 import { externalHostsSetting } from '../../machines/host-relay.ts';
 
@@ -54,6 +55,8 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         endpoints: slots.map((address) => `https://${address}:2389`),
       },
       ...(role === 'director' && spec.kubernetes.encryptSecrets && { encryptSecrets: true }),
+      ...(role !== 'border' && spec.kubernetes.hardened && { hardened: true }),
+      ...(role === 'director' && apiServerSignInSetting(spec.signIn)),
       dnsIp: addresses.dnsServiceIp,
       versions: { kubernetes: spec.kubernetes.version, ...COMPONENT_VERSIONS },
     },
@@ -64,7 +67,9 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         temporal: facts.temporal,
         forwarding: spec.dns.forwarding,
         https: spec.https && facts.drill ? { ...spec.https, orders: false } : spec.https,
-        signIn: spec.signIn,
+        signIn: routerSignIn(spec.signIn),
+        // A host outside EC2 has no credentials for the zone store.
+        auditLog: spec.kubernetes.hardened && host === undefined,
         monitoring: spec.monitoring,
         alerts: spec.alerts,
         router: spec.router,

@@ -32,6 +32,7 @@ const CHANGEABLE: readonly string[] = [
   'hostVolumes',
   ...SETTING_KEYS,
   'kubernetes.encryptSecrets',
+  'kubernetes.hardened',
 ] satisfies SpecPath[];
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -115,8 +115,12 @@ const kubernetes = z
       description:
         'Encrypt Secrets in etcd, and so in backups. It cannot be turned off again. Default: true for a new zone if its image supports it, unchanged for an existing zone.',
     }),
+    hardened: z.boolean().optional().meta({
+      description:
+        'Keep an audit log, refuse anonymous requests, limit the border’s permissions, and apply further CIS settings. Changing it replaces the directors and worker nodes. Default: true for a new zone if its image supports it, unchanged for an existing zone.',
+    }),
   })
-  .meta({ description: 'Kubernetes version, cluster address ranges and encryption at rest.' });
+  .meta({ description: 'Kubernetes version, cluster address ranges, encryption at rest and hardening.' });
 
 const NAT = ['single', 'per-availability-zone'] as const;
 

@@ -3,6 +3,7 @@ import { backupsPrefix } from '../../etcd/backup.ts';
 import { EXTERNAL_HOST_ID_FORMAT, externalHostStoreKeys } from '../../hosts.ts';
 import { zoneLockDocumentKey } from '../../lock/fence.ts';
 import { zoneStoreKeysOfMachine } from '../../machine-config.ts';
+import { auditLogPrefix, auditObjectSuffix } from '../../store/audit-log.ts';
 import { partitionOf } from '../../aws/partitions.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
@@ -108,6 +109,14 @@ const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'
   ];
 };
 
+/** Lets a director add to the audit log. It can neither read nor delete it, nor write under another director's name. */
+function auditLog({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'] {
+  if (!spec.kubernetes.hardened) return [];
+  const keys = `${auditLogPrefix(zone, facts.storePrefix)}*${auditObjectSuffix('${aws:userid}')}`;
+  const Resource = [`arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${keys}`];
+  return [{ Effect: 'Allow', Action: ['s3:PutObject'], Resource }];
+}
+
 /** Lets the border read the zone's rendered Kubernetes manifests and charts, and only those that the plan names. */
 function initialResources({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   const Resource = (facts.resources ?? [])
@@ -183,6 +192,7 @@ const STATEMENTS_BY_ROLE: Readonly<
     ...publicCertificates(layout),
     ...relayAccess(layout, output(iamRoleStep('worker'))),
   ],
+  director: auditLog,
   worker: (layout) => [
     ...ecrAccess(layout),
     ...controllerAccess(layout),

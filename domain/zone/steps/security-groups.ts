@@ -114,7 +114,6 @@ function borderRules(layout: ZoneLayout, former: readonly MachineSettings[]): Se
  * Egress from a border to the OpenID provider, the ACME server and Temporal, if they use ports other than 80 and 443.
  */
 function customPortEgress(all: readonly MachineSettings[]): PlannedSecurityGroupRule[] {
-  const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
   const asked = new Map(
     all.flatMap(({ spec, temporal }): [number, string][] => [
       [portOf(spec.signIn?.issuer), 'who people are'],
@@ -126,6 +125,14 @@ function customPortEgress(all: readonly MachineSettings[]): PlannedSecurityGroup
   return [...asked].flatMap(([port, what]) =>
     [80, 443].includes(port) ? [] : [tcpRule(port, ANY_IPV4_PEER, what)],
   );
+}
+
+const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
+
+/** Lets the API server fetch the keys of an OpenID provider that uses another port than 443. */
+function openIdProviderEgress({ spec: { signIn } }: ZoneLayout): PlannedSecurityGroupRule[] {
+  const port = portOf(signIn?.apiServer && signIn.issuer);
+  return [80, 443].includes(port) ? [] : [tcpRule(port, ANY_IPV4_PEER, 'OpenID provider')];
 }
 
 function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
@@ -153,6 +160,7 @@ function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
     ],
     egress: [
       ...COMMON,
+      ...openIdProviderEgress(layout),
       ...members,
       ...securityGroupRulesForDns(securityGroupPeer('border')),
       ...logs(layout, securityGroupPeer('border')),

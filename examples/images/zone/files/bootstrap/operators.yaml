@@ -1,18 +1,5 @@
-# Grants full access to the zone's Temporal worker, and kubelet access to the API server. Users get the role of the group
-# in their certificate.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: zonewright:operators
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: cluster-admin
-subjects:
-  - apiGroup: rbac.authorization.k8s.io
-    kind: Group
-    name: zonewright:operators
----
+# Grants kubelet access to the API server, and gives users the role of the group in their certificate.
+# The join agent writes the roles of the zone's Temporal worker, because they depend on the zone file.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:

@@ -1,10 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { hasEncryptionFlags } from '../../domain/pki/secrets-encryption.ts';
 import type { ArchiveSource } from './validate.ts';
 
-/** Whether a recipe starts the API server with the flags that encrypt Secrets. As in systemd, the last drop-in wins. */
-export async function recipeEncryptsSecrets(sources: readonly ArchiveSource[]): Promise<boolean> {
+/** The line with which a recipe starts the API server; empty if it has none. As in systemd, the last drop-in wins. */
+export async function apiServerCommandOfRecipe(sources: readonly ArchiveSource[]): Promise<string> {
   const units = sources.filter(({ path }) => basename(path) === 'kube-apiserver.service');
   const dropIns = sources
     .filter(({ path }) => /\/kube-apiserver\.service\.d\/[^/]+\.conf$/.test(path))
@@ -18,5 +17,5 @@ export async function recipeEncryptsSecrets(sources: readonly ArchiveSource[]): 
         .split('\n'),
     )
     .findLast((line) => /^\s*ExecStart\s*=/.test(line));
-  return command !== undefined && hasEncryptionFlags(command);
+  return command ?? '';
 }
