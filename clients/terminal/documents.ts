@@ -11,6 +11,7 @@ import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { StepView } from '../../domain/explain.ts';
+import type { AuditEvent } from '../../domain/logs/audit-events.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
@@ -140,6 +141,8 @@ export interface Documents {
     readonly instanceId: string;
     readonly lines: readonly string[];
   };
+  /** `zone audit`: Kubernetes' audit events with all their fields, oldest first. */
+  'audit-log/1': { readonly zone: string; readonly events: readonly AuditEvent[] };
   /** `service list`: a summary of each deployed service. */
   'services/1': { readonly services: readonly ServiceSummary[] };
   /** `service core`: the zone's built-in systemd units, described as services. */

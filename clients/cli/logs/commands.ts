@@ -25,7 +25,7 @@ const withLogOptions = (command: CliCommand): CliCommand =>
     .option(
       '--grep <pattern>',
       'only lines that match this regular expression; start it with (?i) to ignore case',
-      pattern,
+      parseGrepOption,
     );
 
 export function addZoneLogsCommand(zone: CliCommand): void {
@@ -69,7 +69,7 @@ export function addNodeLogsCommand(node: CliCommand): void {
     .action(commandAction(nodeLogs));
 }
 
-function pattern(text: string): string {
+export function parseGrepOption(text: string): string {
   try {
     grepExpression(text);
     return text;

@@ -4,6 +4,7 @@ import type { CliCommand } from '../shared/command.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
+import { addZoneAuditCommand } from './audit.ts';
 import { parsePercent } from '../shared/numbers.ts';
 import { bootLogOption, parseDurationOrZero } from '../shared/operation-options.ts';
 import type { OperationRequestBuilder } from '../shared/perform.ts';
@@ -158,6 +159,7 @@ export function addZoneCommands(program: CliCommand): void {
   addWatchCommand(zone);
   addAccessCommands(zone);
   addZoneLogsCommand(zone);
+  addZoneAuditCommand(zone);
 }
 
 const addAdoptCommand = (zone: CliCommand): CliCommand =>
