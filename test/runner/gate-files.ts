@@ -27,6 +27,7 @@ export const GATE_FILES = {
     'test/agents/discovery-scale.test.ts': 0.5,
     'test/agents/discovery.test.ts': 0.8,
     'test/agents/dns-challenge.test.ts': 0.5,
+    'test/agents/hardening.test.ts': 0.8,
     'test/agents/https.test.ts': 2.5,
     'test/agents/kept-logs.test.ts': 0.8,
     'test/agents/secrets-encryption.test.ts': 1.8,
@@ -123,6 +124,7 @@ export const GATE_FILES = {
   'own zone': {
     'test/zone/options.test.ts': 4,
     'test/zone/encryption.test.ts': 9,
+    'test/zone/hardening.test.ts': 8,
     'test/zone/five-directors.test.ts': 3,
     'test/zone/lost-directors.test.ts': 10,
     'test/zone/self-restore.test.ts': 3,
