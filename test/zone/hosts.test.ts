@@ -1,14 +1,6 @@
 /** A plain Debian host outside EC2 joins a zone with a script, runs a service with credentials, and leaves. */
-import {
-  AuthorizeSecurityGroupIngressCommand,
-  CreateNetworkInterfaceCommand,
-  CreateSecurityGroupCommand,
-  DeleteNetworkInterfaceCommand,
-  DeleteSecurityGroupCommand,
-  ModifyNetworkInterfaceAttributeCommand,
-} from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
@@ -17,13 +9,13 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { deleteObject, listObjects } from '../../connections/zone-store.ts';
 import { GROUP_LABEL_PREFIX } from '../../domain/zone/spec/node-labels.ts';
-import { nsenterCommand, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
+import { kubectl } from '../system/machines.ts';
 import { awsProxy, good, run, until } from '../system/cli.ts';
+import { bootExternalHost, HOST_ADDRESS as ADDRESS, tokenIn, type ExternalHost } from './external-host.ts';
 import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
 import { killAndRestart } from './web-service.ts';
 
-const ADDRESS = '192.168.10.5';
 const PAGE = {
   num_instances: 1,
   scheduling_group: 'outside',
@@ -46,8 +38,7 @@ const PAGE = {
 suite('a host outside EC2', { timeout: 2_400_000 }, () => {
   const zone = new OwnZone(14);
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-host-'));
-  let host: Machine;
-  let GroupId = '';
+  let host: ExternalHost;
   const script = (out: string, ...more: string[]) =>
     run(
       'node',
@@ -64,10 +55,8 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
       'roll-back',
       ...more,
     );
-  const copyToHost = (out: string) =>
-    cpSync(join(folder, out), `/proc/${nsenterCommand(host)[1][1]}/root/root/${out}`, { recursive: true });
-  const onHost = (command: string) =>
-    inside(host, 'env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'sh', '-ec', command);
+  const copyToHost = (out: string) => host.copy(join(folder, out));
+  const onHost = (command: string) => host.run(command);
   const servePage = async () => {
     await good('node', 'label', zone.name, 'worker-1', `${GROUP_LABEL_PREFIX}outside=true`, '--yes');
     const file = join(folder, 'services.yml');
@@ -90,37 +79,10 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     await zone.create({
       hosts: { cidr: '192.168.10.0/24', proxy: { url: 'http://proxy.example.com:3128' }, packages: ['tar'] },
     });
-    const subnet = (await awsProxy().inventory()).find(
-      ({ kind, tags }) => kind === 'subnet' && tags['Name'] === `${zone.domain}-public-c`,
-    );
-    // This network interface stands for the VPC end of a VPN.
-    const interfaceId = await withEc2(async (ec2) => {
-      ({ GroupId = '' } = await ec2.send(
-        new CreateSecurityGroupCommand({ VpcId: subnet?.parent, GroupName: 'vpn', Description: 'vpn' }),
-      ));
-      await ec2.send(
-        new AuthorizeSecurityGroupIngressCommand({
-          GroupId,
-          IpPermissions: [{ IpProtocol: '-1', IpRanges: [{ CidrIp: '0.0.0.0/0' }] }],
-        }),
-      );
-      const { NetworkInterface: { NetworkInterfaceId = '' } = {} } = await ec2.send(
-        new CreateNetworkInterfaceCommand({ SubnetId: subnet?.id, Groups: [GroupId] }),
-      );
-      await ec2.send(
-        new ModifyNetworkInterfaceAttributeCommand({ NetworkInterfaceId, SourceDestCheck: { Value: false } }),
-      );
-      return NetworkInterfaceId;
-    });
-    await awsProxy().bootHost(interfaceId, ADDRESS);
-    host = { id: interfaceId.replace('eni-', 'host-'), interfaceId, privateIp: ADDRESS, publicIp: undefined };
+    host = await bootExternalHost(zone.domain);
   });
   after(async () => {
-    await awsProxy().removeHosts();
-    await withEc2(async (ec2) => {
-      await ec2.send(new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: host.interfaceId }));
-      await ec2.send(new DeleteSecurityGroupCommand({ GroupId }));
-    });
+    await host.remove();
     rmSync(folder, { recursive: true });
     await zone.destroy();
   });
@@ -149,8 +111,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     t.after(() => client.connection.close());
     const handle = client.workflow.getHandle(`join-${zone.name}-worker-1`);
     await handle.result();
-    const [, token = assert.fail()] =
-      /"token": "(\w+)"/.exec(readFileSync(join(folder, 'ours/join'), 'utf8')) ?? [];
+    const token = tokenIn(join(folder, 'ours/join'));
     const history = textIn(await handle.fetchHistory());
     assert.deepEqual([history.includes(ADDRESS), history.includes(token)], [true, false]);
     assert.match(
