@@ -1,4 +1,7 @@
-/** Hosts: worker nodes outside EC2, in a network connected to the VPC. They join by a script with a one-time token. */
+/**
+ * Hosts: machines outside EC2, in a network connected to the VPC. They join by a script with a one-time token, as worker
+ * nodes or as the first director of a new zone (the genesis host).
+ */
 import { z } from 'zod';
 import { privateCidrSchema, httpProxySchema, patternSchema } from './zone/spec/fields.ts';
 
@@ -21,7 +24,7 @@ export const externalHostsSectionSchema = z
   .optional()
   .meta({
     description:
-      'Lets machines outside EC2 join as worker nodes with "zonewright node join-script". Default: off.',
+      'Lets machines outside EC2 join as worker nodes with "zonewright node join-script", or become the first director with "zonewright zone genesis-script". Default: off.',
   });
 
 /** The format of an external host's id, used in place of an instance id. No EC2 instance id has 16 hex digits. */
@@ -46,10 +49,15 @@ export const externalHostSchema = z.strictObject({
 });
 export type ExternalHost = z.output<typeof externalHostSchema>;
 
+/** A host that becomes a new zone's first director. It has no `via`, because the VPC does not exist when it is planned. */
+export const genesisHostSchema = externalHostSchema.omit({ via: true });
+export type GenesisHost = z.output<typeof genesisHostSchema>;
+
+/** The genesis host takes the number after the three EC2 directors, so that their addresses stay free for them. */
+export const GENESIS_DIRECTOR = { name: 'director-3', slot: 3 } as const;
+
 /** The stored record that allows an external host to join. `prefix` is the part of the zone store that it can access. */
-export const externalHostInvitationSchema = externalHostSchema
-  .omit({ via: true })
-  .extend({ prefix: z.string() });
+export const externalHostInvitationSchema = genesisHostSchema.extend({ prefix: z.string() });
 
 /** Zone store keys of a host. `claim` holds the hash of the secret that the host registered with its token. */
 export function externalHostStoreKeys(zone: string, id: string) {

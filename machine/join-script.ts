@@ -23,12 +23,29 @@ export interface JoinScriptParameters {
   readonly architecture: string;
 }
 
-/** A script for Debian's python3 that joins a host as a worker node. It contains the join token, so keep it private. */
+/** The script's file name. The only director that a script installs is the first one of a zone. */
+export const hostScriptName = ({ role }: Pick<MachineConfigInput, 'role'>): string =>
+  role === 'director' ? 'genesis' : 'join';
+
+/** What a director has in addition to the keys of every machine. The marker file would skip a new zone's bootstrap. */
+const DIRECTOR_FILES = {
+  data: ['/var/lib/etcd', '/var/lib/etcd-discovery'],
+  keys: '/etc/etcd/pki',
+  marker: '/var/lib/zonewright/bootstrapped',
+};
+
+/**
+ * A script for Debian's python3 that makes a host a worker node, or the first director of a new zone. It contains the join
+ * token, so keep it private.
+ */
 export function renderJoinScript({ hosts, architecture, expiresAt, ...given }: JoinScriptParameters): string {
   const { config, authority } = given;
   const { environment, files } = proxySettings(hosts, config);
+  const name = hostScriptName(config);
   const parameters = {
     ...given,
+    name,
+    director: DIRECTOR_FILES,
     environment,
     packages: hosts.packages,
     expiresAt: Date.parse(expiresAt) / 1_000,
@@ -42,7 +59,7 @@ export function renderJoinScript({ hosts, architecture, expiresAt, ...given }: J
   };
   return [
     '#!/usr/bin/python3',
-    `# Joins this host to ${config.domain} as ${config.role}-${config.slot}: once, until ${expiresAt}. "join leave" takes it out.`,
+    `# Joins this host to ${config.domain} as ${config.role}-${config.slot}: once, until ${expiresAt}. "${name} leave" takes it out.`,
     'import json, os',
     // A Python triple-quoted string is safe here, because this JSON never has three quotes in a row.
     `PARAMS = json.loads(r"""${JSON.stringify(parameters, undefined, 1)}""")`,

@@ -75,7 +75,7 @@ export const externalHostHandler = (
     const isLate = temporalNow() > Date.parse(expiresAt);
     if (await readObject(s3, { bucket, key: externalHostStoreKeys(zone, id).claim }, signal))
       return undefined;
-    if (!isLate) return `waiting until ${formatTime(expiresAt)} for the join script to be run on ${address}`;
+    if (!isLate) return `waiting until ${formatTime(expiresAt)} for the script to be run on ${address}`;
     throw new ZonewrightError(
       'GateFailed',
       `Cannot join the host at ${address}: its join token expired unused at ${formatTime(expiresAt)}`,

@@ -12,7 +12,7 @@ import {
   iamRoleStep,
 } from '../../domain/zone/steps/access-steps.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import { planMachineInSlot } from '../../domain/zone/layout/layout.ts';
+import { planExistingMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
@@ -43,7 +43,8 @@ export async function verifyMachineIdentity(
   if (!isDeepStrictEqual({ roleId, authorities, role, facts }, expected))
     throw foreign(plan, `the certificate request does not match the manifest of zone "${zone}"`);
   // A non-EC2 host cannot be looked up. It can only have uploaded its CSRs with its join token, from its own address.
-  if (isExternalHostId(plan.instanceId) && role === 'worker') return manifest;
+  const isGenesisHost = role === 'director' && plan.instanceId === manifest.facts?.genesis?.id;
+  if (isExternalHostId(plan.instanceId) && (role === 'worker' || isGenesisHost)) return manifest;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
   const { Reservations = [] } = await ec2.send(command, { abortSignal: signal });
   const instance = Reservations[0]?.Instances?.[0];
@@ -57,7 +58,7 @@ export async function verifyMachineIdentity(
 }
 
 /** Derives from the manifest the expected identity of the machine that a certificates step belongs to. */
-function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: string, plan: Plan) {
+function expectedIdentity({ zone, domain, spec, facts, made }: ZoneManifest, step: string, plan: Plan) {
   const name = /^machines\/([^/]+)\//.exec(step)?.[1] ?? '';
   const machine = parseMachineName(name);
   const refs = resourceRefsByStep(made);
@@ -68,7 +69,7 @@ function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: stri
   const privateIp =
     isExternalHostId(instanceId) && role === 'worker'
       ? requireOutput(refs, instanceStep(name), 'privateIp')
-      : planMachineInSlot(spec, role, slot).privateIp;
+      : planExistingMachine({ spec, facts }, role, slot).privateIp;
   const { serviceCidr } = spec.kubernetes;
   return {
     roleId: refs.get(iamRoleStep(role))?.id,

@@ -18,7 +18,7 @@ export async function openStoreDirectOrViaRelay(config: MachineConfig): Promise<
   const unsupported = () =>
     Promise.reject(
       new Error(
-        'Cannot make this zone store request from a non-EC2 host: only directors and borders can make it',
+        'Cannot make this zone store request from a non-EC2 host: the relay on the borders does not support it',
       ),
     );
   return {

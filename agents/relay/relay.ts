@@ -1,7 +1,7 @@
 /**
  * The zone store relay for non-EC2 hosts. `PUT /<host>/claim` exchanges the one-time join token for the hash of a secret
  * that the host generated. With that secret, the host reads and writes `/<host>/<key>` with the same access that an EC2
- * instance has to its prefix. All requests must come from the address that was given to `node join-script`.
+ * instance has to its prefix. All requests must come from the address that its script was written for.
  */
 import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
@@ -23,7 +23,7 @@ export interface RelayRequest {
 type RelayResponse = readonly [status: number, text: string];
 type Store = Pick<MachineStore, 'get' | 'put'>;
 
-const WRITABLE_KEYS = /^(phase\.json|log|csr\/[\w.@-]+\.pem)$/;
+const WRITABLE_KEYS = /^(phase\.json|log|service-account\.pub|csr\/[\w.@-]+\.pem)$/;
 const READABLE_KEYS = /^(certificates|secrets\/[\w.@-]+)\.json$/;
 
 export async function handleRelayRequest(

@@ -7,6 +7,7 @@ SECRET = pathlib.Path(ROOT + PARAMS["secretPath"])
 HOST = PARAMS["config"]["host"]
 RESOLVERS = ROOT + "/etc/resolv.conf"
 UNIT = "zonewright-join.service"
+IS_GENESIS = PARAMS["config"]["role"] == "director"
 
 
 def write(path, text, mode=0o644):
@@ -33,7 +34,9 @@ def validate(archive):
         "a processor of %s" % PARAMS["processor"]: platform.machine() == PARAMS["processor"],
         "no swap": len(pathlib.Path(ROOT + "/proc/swaps").read_text().splitlines()) <= 1,
         "the host at %s" % HOST["address"]: has_address(),
-        'a host that is in no zone: "join leave" takes it out': joined == HOST,
+        'a host that is in no zone: "%s leave" takes it out' % PARAMS["name"]: joined == HOST,
+        "no etcd data in %s" % " and ".join(PARAMS["director"]["data"]):
+            not IS_GENESIS or CONFIG.exists() or not any(glob.glob(ROOT + one + "/*") for one in PARAMS["director"]["data"]),
         "%s with SHA-256 %s" % (archive, PARAMS["archiveSha256"]):
             archive.exists() and sha256_of(archive) == PARAMS["archiveSha256"],
     }
@@ -53,13 +56,20 @@ def ask(border):
     return answer.status, answer.read().decode()
 
 
+def borders_to_try():
+    """A new zone has no border and no connection to the host at first, so its script tries until the token expires."""
+    yield from PARAMS["config"]["cluster"]["borders"] * 12
+    while IS_GENESIS and time.time() < PARAMS["expiresAt"]:
+        yield from PARAMS["config"]["cluster"]["borders"]
+
+
 def claim(session):
     """Routes and invitation may be on their way."""
     if not SECRET.exists():
         if time.time() > PARAMS["expiresAt"]:
             raise RuntimeError("its token has expired")
         write(SECRET, secrets.token_hex(32), 0o600)
-    for border in PARAMS["config"]["cluster"]["borders"] * 12:
+    for border in borders_to_try():
         try:
             status, said = ask(border)
         except (OSError, http.client.HTTPException) as error:
@@ -103,17 +113,38 @@ def join(session):
         session.run("systemctl", "stop", "ssh.socket", "ssh.service", check=False)
         write(CONFIG, json.dumps(PARAMS["config"], indent=1))
     joined(session)
-    session.say("this host is ready; %s lets it take work" % PARAMS["config"]["zone"])
+    then = "the creation of %s continues" if IS_GENESIS else "%s lets it take work"
+    session.say("this host is ready; " + then % PARAMS["config"]["zone"])
+
+
+def is_in_zone():
+    for border in PARAMS["config"]["cluster"]["borders"]:
+        try:
+            return ask(border)[0] == 200
+        except (OSError, http.client.HTTPException):
+            pass
+    return False
 
 
 def leave(session):
-    """Programs stay; keys and secrets do not."""
+    """Programs stay; keys, secrets and a director's etcd data do not."""
+    installed = json.loads(CONFIG.read_text()) if CONFIG.exists() else {}
+    is_director = installed.get("role") == "director"
+    if is_director and installed.get("host") != HOST:
+        raise RuntimeError("it is a director of %s, which only its own genesis script takes out" % installed["domain"])
+    if is_director and is_in_zone():
+        raise RuntimeError("it is still a director, and its etcd data would be deleted: first replace it or destroy the zone")
+    prefixes = ("zonewright-", "kube", "containerd") + (("etcd",) if is_director else ())
     units = [os.path.basename(path) for path in glob.glob(ROOT + "/etc/systemd/system/*.wants/*.service")]
-    ours = [unit for unit in units if unit.startswith(("zonewright-", "kube", "containerd"))]
+    ours = [unit for unit in units if unit.startswith(prefixes)]
     if ours:
         session.run("systemctl", "disable", "--now", *ours)
     for folder in PARAMS["keys"]:
         shutil.rmtree(ROOT + folder, ignore_errors=True)
+    if is_director:
+        for folder in *PARAMS["director"]["data"], PARAMS["director"]["keys"]:
+            shutil.rmtree(ROOT + folder, ignore_errors=True)
+        pathlib.Path(ROOT + PARAMS["director"]["marker"]).unlink(missing_ok=True)
     for path in CONFIG, SECRET:
         path.unlink(missing_ok=True)
     if os.path.lexists(RESOLVERS + ".before"):
@@ -125,7 +156,7 @@ def leave(session):
 if __name__ == "__main__":
     verb = " ".join(sys.argv[1:]) or "join"
     if verb not in ("join", "leave"):
-        sys.exit("usage: join [leave]")
+        sys.exit("usage: %s [leave]" % PARAMS["name"])
     try:
         {"join": join, "leave": leave}[verb](Session(None, None, None))
     except RuntimeError as error:

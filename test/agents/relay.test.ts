@@ -70,7 +70,7 @@ suite('a host that joins through the relay', () => {
       await claim('secret', { from: '192.168.10.6' }),
       /^403 the request came from \S+, but the join script was issued for a different address/,
     );
-    await assert.rejects(ready(), /for the join script to be run/);
+    await assert.rejects(ready(), /for the script to be run/);
     assert.deepEqual(
       [await claim(), await claim(), await claim('other')],
       ['200 ', '200 ', '403 cannot admit the host: its token has been used'],
@@ -98,6 +98,7 @@ suite('a host that joins through the relay', () => {
     await claim();
     await send(RELAYED_STORE_KEYS.request('kubelet'), { body: 'request' });
     assert.equal(await store.get(`${plan.prefix}csr/kubelet.pem`), 'request');
+    assert.equal(await send(RELAYED_STORE_KEYS.serviceAccountPublicKey, { body: 'of a director' }), '200 ');
     assert.equal(await send(RELAYED_STORE_KEYS.certificates), '404 ');
     await store.put(`${plan.prefix}certificates.json`, 'signed');
     assert.equal(await send(RELAYED_STORE_KEYS.certificates), '200 signed');

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { genesisHostSchema } from '../../hosts.ts';
 import { renderedResourcesSchema } from '../kubernetes/initial-resources.ts';
 
 /** The inputs of a zone's plan that do not come from the zone file. They are looked up once, before planning. */
@@ -18,6 +19,8 @@ export const zoneFactsSchema = z.strictObject({
   resources: z.array(renderedResourcesSchema).optional(),
   /** Marks the temporary zone of a recovery drill, which opens no public port and orders no certificate. */
   drill: z.strictObject({ of: z.string().min(1), operation: z.string().min(1).optional() }).optional(),
+  /** The host outside EC2 that is the zone's first director. Deleted from the manifest when that host is removed. */
+  genesis: genesisHostSchema.optional(),
   /** How the border connects to Temporal. */
   temporal: z.strictObject({
     address: z.string().regex(/^[^\s:/]+:\d{1,5}$/, 'host and port, e.g. "temporal.example.com:7233"'),

@@ -12,7 +12,12 @@ import { labelsForSchedulingGroups, NO_PODS_LABEL } from '../spec/node-labels.ts
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
-import { EXTERNAL_HOST_PLACEHOLDERS, type ExternalHost } from '../../hosts.ts';
+import {
+  EXTERNAL_HOST_PLACEHOLDERS,
+  GENESIS_DIRECTOR,
+  type ExternalHost,
+  type GenesisHost,
+} from '../../hosts.ts';
 
 const DATA_GIB = 100;
 
@@ -30,8 +35,8 @@ export interface MachinePlan extends InstanceOptions {
   readonly etcdQuotaGib?: number;
   /** Set for a worker node with a data volume, which outlives the instance. */
   readonly dataVolume?: Volume;
-  /** Set for a worker node outside EC2. `subnet` and `rootVolume` do not apply to it. */
-  readonly host?: ExternalHost;
+  /** Set for a machine outside EC2. `subnet` and `rootVolume` do not apply to it. */
+  readonly host?: ExternalHost | GenesisHost;
   readonly subnet: SubnetName;
   readonly availabilityZone: string;
   readonly privateIp: string;
@@ -55,12 +60,15 @@ export interface ZoneLayout {
 
 /** The layout of a new zone, with the machines that its spec asks for. */
 export const initialZoneLayout = (spec: ZoneSpec, facts: ZoneFacts): ZoneLayout =>
-  zoneLayoutWithMachines(spec, facts, initialMachines(spec));
+  zoneLayoutWithMachines(spec, facts, initialMachines(spec, facts.genesis));
 
 /** The machines that a new zone is created with. */
-export const initialMachines = (spec: ZoneSpec): MachinePlan[] => [
+export const initialMachines = (spec: ZoneSpec, genesis?: GenesisHost): MachinePlan[] => [
   ...indices(spec.border.count).map((slot) => planMachineInSlot(spec, 'border', slot)),
-  ...indices(spec.director.count).map((slot) => planMachineInSlot(spec, 'director', slot)),
+  ...(genesis ? [planGenesisHost(spec, genesis)] : []),
+  ...indices(spec.director.count - (genesis ? 1 : 0)).map((slot) =>
+    planMachineInSlot(spec, 'director', slot),
+  ),
   ...spec.workers
     .flatMap((pool, at) => indices(pool.count).map(() => at))
     .map((pool, slot) => planMachineInSlot(spec, 'worker', slot, pool)),
@@ -149,6 +157,36 @@ export function planExternalHost(spec: ZoneSpec, slot: number, host: ExternalHos
     labels: nodeLabels(spec, machine, {}),
   };
 }
+
+/** Plans the director outside EC2. It keeps etcd on its own disk, whatever `director.etcdVolume` says. */
+export function planGenesisHost(spec: ZoneSpec, host: GenesisHost): MachinePlan {
+  const { name, role, slot, subnet, etcdQuotaGib } = planMachineInSlot(
+    spec,
+    'director',
+    GENESIS_DIRECTOR.slot,
+  );
+  return {
+    name,
+    role,
+    slot,
+    subnet,
+    rootVolume: {},
+    ...(etcdQuotaGib === undefined ? {} : { etcdQuotaGib }),
+    ...EXTERNAL_HOST_PLACEHOLDERS,
+    privateIp: host.address,
+    host,
+  };
+}
+
+/** Like `planMachineInSlot`, for a machine that a zone already has and that can therefore be its genesis host. */
+export const planExistingMachine = (
+  { spec, facts }: { readonly spec: ZoneSpec; readonly facts?: ZoneFacts | undefined },
+  role: MachineRole,
+  slot: number,
+): MachinePlan =>
+  facts?.genesis && role === 'director' && slot === GENESIS_DIRECTOR.slot
+    ? planGenesisHost(spec, facts.genesis)
+    : planMachineInSlot(spec, role, slot);
 
 function roleSettings(spec: ZoneSpec, role: MachineRole, pool: number) {
   if (role !== 'worker') return spec[role];

@@ -18,7 +18,10 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
   const { spec, facts, zone, domain, addresses } = layout;
   const { role, slot, podCidr, host } = machine;
   const directors = machinesWithRole(layout, 'director');
-  const slots = directorAddresses(addresses, maxDirectors(spec));
+  const slots = [
+    ...directorAddresses(addresses, maxDirectors(spec)),
+    ...(facts.genesis ? [facts.genesis.address] : []),
+  ];
   const disks = DISK_DIRECTORIES.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
   return {
     zone,

@@ -30,6 +30,8 @@ import { borderAddressStep, networkSteps } from '../steps/network-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
+import { withGenesisHost } from '../steps/host-steps.ts';
+import { assertSpecAllowsGenesis } from './genesis.ts';
 import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
@@ -64,6 +66,7 @@ export interface ZonePlan {
  * @param userDataOf renders a machine's user data: `nodeUserData` of `machine/`
  */
 export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUserData): ZonePlan {
+  if (facts.genesis) assertSpecAllowsGenesis(spec, facts.genesis, 'the zone file');
   const layout = initialZoneLayout(spec, facts);
   const plan = {
     zone: layout.zone,
@@ -82,7 +85,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
       ...iamSteps(layout),
       ...certificateAuthoritySteps(layout),
       ...dnsSteps(layout),
-      ...addNodeStepsForLateJoiners(layout, machineSteps(layout, userDataOf)),
+      ...addNodeStepsForLateJoiners(layout, withGenesisHost(layout, machineSteps(layout, userDataOf))),
     ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),

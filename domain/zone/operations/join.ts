@@ -1,16 +1,16 @@
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { ExternalHost } from '../../hosts.ts';
-import { zoneStoreKeysOfMachine } from '../../machine-config.ts';
 import { cidrContains, parseCidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
-import { dependenciesOf, output, type PlannedStep } from '../../plan.ts';
-import { iamRoleStep } from '../steps/access-steps.ts';
+import { dependenciesOf, type PlannedStep } from '../../plan.ts';
+import { asWorkerHost } from '../steps/host-steps.ts';
 import { joiningDirectorConfig, withEtcdMemberSteps } from '../steps/director-steps.ts';
 import { chooseWorkerPool, chooseMachineSlot } from './join-slot.ts';
 import { inheritLabels } from './label.ts';
 import {
   zoneLayoutWithMachines,
+  planExistingMachine,
   planExternalHost,
   planMachineInSlot,
   type MachinePlan,
@@ -26,7 +26,7 @@ import {
   type ZoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
-import { borderAddressSteps, ROUTE_TABLES, routeTableStep } from '../steps/network-steps.ts';
+import { borderAddressSteps } from '../steps/network-steps.ts';
 import { withKubernetesNodeStep } from '../steps/node-step.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
 import { requireExistingResources } from '../state/used-by.ts';
@@ -98,7 +98,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   const layout = zoneLayoutWithMachines(spec, { ...facts, imageId: about.imageId }, [
     ...others
       .filter((one) => one.role !== 'worker')
-      .map((one) => planMachineInSlot(spec, one.role, one.slot)),
+      .map((one) => planExistingMachine(about, one.role, one.slot)),
     machine,
   ]);
   const prefix = machineStepIdPrefix(machine.name);
@@ -108,7 +108,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   const steps = { worker: withKubernetesNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
     layout,
     machine,
-    asHost(layout, machine, own),
+    host ? asWorkerHost(layout, machine, host, own) : own,
   );
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
@@ -161,49 +161,6 @@ const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly P
   ...steps,
 ];
 
-/**
- * Adapts a worker node's steps to a host outside EC2. Instead of launching an instance, they wait for the host to
- * present its join token, and route its traffic through its gateway.
- */
-function asHost(
-  layout: ZoneLayout,
-  { name, host }: MachinePlan,
-  steps: readonly PlannedStep[],
-): readonly PlannedStep[] {
-  if (host === undefined) return steps;
-  const { via, ...invited } = host;
-  const common = { name: `${layout.domain}-${name}`, role: 'worker' };
-  const target = via.startsWith('tgw-')
-    ? { transitGatewayId: via }
-    : via.startsWith('vgw-')
-      ? { vpnGatewayId: via }
-      : { networkInterfaceId: via };
-  const routes = ROUTE_TABLES.map((table): PlannedStep => ({
-    ...common,
-    step: `machines/${name}/route-${table}`,
-    kind: 'route',
-    summary: `routing ${host.address} to ${via} in route table ${table}`,
-    plan: { routeTableId: output(routeTableStep(table)), destination: `${host.address}/32`, target },
-  }));
-  const prefix = {
-    ...output(iamRoleStep('worker')),
-    format: zoneStoreKeysOfMachine(`{}:${host.id}`, layout.facts.storePrefix).prefix,
-  };
-  const changed = (step: PlannedStep): PlannedStep => {
-    if (step.kind === 'route') return { ...step, plan: { ...step.plan, target } };
-    if (step.kind !== 'instance') return step;
-    return {
-      ...common,
-      step: String(step.step),
-      kind: 'host',
-      summary: `waiting for the host at ${host.address} to come with its token`,
-      plan: { ...invited, zone: layout.zone, prefix },
-      after: routes.map((route) => route.step),
-    };
-  };
-  return [...routes, ...steps.map(changed)];
-}
-
 /** @throws {ZonewrightError} `Conflict` if the zone accepts no hosts; `InvalidInput` if the address is not available */
 function mustAcceptHost(
   { zone, spec: { hosts }, made }: ZoneManifest,
@@ -219,7 +176,11 @@ function mustAcceptHost(
     new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
   if (!cidrContains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
     throw refuse(`an address in ${hosts.cidr}, the "hosts.cidr" of ${zone}`);
-  const other = made.find(({ kind, ref }) => kind === 'route' && ref?.id.endsWith(`/${address}/32`));
+  const other = made.find(
+    ({ kind, ref }) =>
+      (kind === 'route' && ref?.id.endsWith(`/${address}/32`)) ||
+      (kind === 'host' && ref?.['privateIp'] === address),
+  );
   if (other !== undefined)
     throw refuse(`an unused IP address: this address belongs to ${other.step.split('/')[1]}`);
 }

@@ -269,8 +269,16 @@ function relayAccess(
     ...workerRoleId,
     format: arn(`${zoneStoreKeysOfMachine(`{}:${anyHost}`, facts.storePrefix).prefix}*`),
   };
+  const genesis = facts.genesis && {
+    ...output(iamRoleStep('director')),
+    format: arn(`${zoneStoreKeysOfMachine(`{}:${facts.genesis.id}`, facts.storePrefix).prefix}*`),
+  };
   return [
     { Effect: 'Allow', Action: ['s3:GetObject'], Resource: [arn(invitation)] },
-    { Effect: 'Allow', Action: ['s3:GetObject', 's3:PutObject'], Resource: [arn(claim), prefixes] },
+    {
+      Effect: 'Allow',
+      Action: ['s3:GetObject', 's3:PutObject'],
+      Resource: [arn(claim), prefixes, ...(genesis ? [genesis] : [])],
+    },
   ];
 }

@@ -224,23 +224,35 @@ function groupSteps(
   ];
 }
 
-/** Repeats each rule for worker nodes with the CIDR block of hosts outside EC2, which belong to no security group. */
+/**
+ * Hosts outside EC2 belong to no security group. This repeats each rule for worker nodes with the CIDR block of the hosts,
+ * and each rule for directors with the address of the genesis host.
+ */
 function withHosts(
-  { spec: { hosts } }: ZoneLayout,
+  { spec: { hosts }, facts: { genesis } }: ZoneLayout,
   { ingress, egress }: SecurityGroupRuleSet,
 ): SecurityGroupRuleSet {
-  if (hosts === undefined) return { ingress, egress };
+  const widened = (rules: readonly PlannedSecurityGroupRule[]) =>
+    repeatedFor(repeatedFor(rules, 'worker', hosts?.cidr), 'director', genesis && `${genesis.address}/32`);
+  return { ingress: widened(ingress), egress: widened(egress) };
+}
+
+function repeatedFor(
+  rules: readonly PlannedSecurityGroupRule[],
+  role: MachineRole,
+  cidr: string | undefined,
+): readonly PlannedSecurityGroupRule[] {
+  if (cidr === undefined) return rules;
   // EC2 rejects a duplicate rule even if its description differs.
-  const isAmong = (rules: readonly PlannedSecurityGroupRule[], rule: PlannedSecurityGroupRule) =>
+  const exists = (rule: PlannedSecurityGroupRule) =>
     rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
-  const widened = (rules: readonly PlannedSecurityGroupRule[]) => [
+  return [
     ...rules,
     ...rules
-      .filter(({ peer }) => isEqualJson(peer, securityGroupPeer('worker')))
-      .map((rule) => ({ ...rule, peer: { cidr: hosts.cidr } }))
-      .filter((rule) => !isAmong(rules, rule)),
+      .filter(({ peer }) => isEqualJson(peer, securityGroupPeer(role)))
+      .map((rule) => ({ ...rule, peer: { cidr } }))
+      .filter((rule) => !exists(rule)),
   ];
-  return { ingress: widened(ingress), egress: widened(egress) };
 }
 
 /** Returns the rules that let Prometheus on the border scrape machines of a role. Empty if monitoring is off. */
