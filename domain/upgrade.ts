@@ -2,6 +2,7 @@ import { canonicalJson, sha256Hex } from './hash.ts';
 import { planFirstServices, plannedManifest } from './services/plan/new-zone.ts';
 import { recordedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
 import { ZonewrightError } from './errors.ts';
+import { GENESIS_DIRECTOR } from './hosts.ts';
 import type { ZoneFacts } from './zone/layout/facts.ts';
 import type { RenderUserData } from './zone/steps/machine-steps.ts';
 import { machineNames, assertZoneActive, type ZoneManifest } from './zone/state/manifest.ts';
@@ -86,14 +87,16 @@ export function planUpgrade(
 }
 
 /** @throws {ZonewrightError} `Conflict` if the zone has data volumes or hosts, which the new zone would not get */
-function mustLoseNothing({ zone, made }: ZoneManifest): void {
+function mustLoseNothing({ zone, made, facts }: ZoneManifest): void {
   const kept = made.filter(
     ({ kind, step }) => kind === 'host' || step === dataVolumeStep(step.split('/')[1] ?? ''),
   );
   if (kept.length === 0) return;
   const why = `an upgrade does not move data volumes or non-EC2 hosts: ${machineNames({ made: kept }).join(', ')}`;
   const how =
-    'create the new zone, move the data and hosts to it yourself, then promote it and destroy the old zone';
+    facts?.genesis && kept.length === 1
+      ? `first replace the genesis host by an EC2 director with "zonewright node replace ${zone} ${GENESIS_DIRECTOR.name}"`
+      : 'create the new zone, move the data and hosts to it yourself, then promote it and destroy the old zone';
   throw new ZonewrightError('Conflict', `Cannot upgrade zone "${zone}": ${why}; ${how}`);
 }
 

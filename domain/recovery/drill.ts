@@ -52,7 +52,7 @@ export function planDrill(
   if (image === undefined) throw refuse(`its image "${imageId}" no longer exists`);
   assertNoEarlierDrillZone(zone, zones);
   const spec = temporarySpec(manifest, temporaryZoneNumber(manifest, zones, into), zones);
-  const { resources: _resources, ...inherited } = manifest.facts;
+  const { resources: _resources, genesis: _genesis, ...inherited } = manifest.facts;
   const facts = { ...inherited, imageId, drill: { of: zone } };
   const { services, leftOut } = drillServices(source.services, manifest.spec);
   const plan = planRecovery({ ...source, services }, { spec, facts, image }, userDataOf);

@@ -1,6 +1,7 @@
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { newManifest, withManifestEntry, withZoneState } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
+import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
@@ -9,8 +10,8 @@ import { World, type HandlerArguments, type Ref } from './world.ts';
 const AT = '2026-01-01T00:00:00.000Z';
 
 /** An active zone in which every planned resource exists. */
-export function activeZone(changes: Partial<ZoneSpecInput> = {}): World {
-  const [spec, facts] = [zoneSpec(changes), zoneFacts()];
+export function activeZone(changes: Partial<ZoneSpecInput> = {}, known: Partial<ZoneFacts> = {}): World {
+  const [spec, facts] = [zoneSpec(changes), zoneFacts(known)];
   const plan = planZone(spec, facts, nodeUserData);
   const world = new World();
   const refs = new Map<string, Ref>();

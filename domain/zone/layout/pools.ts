@@ -82,6 +82,8 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
   const instanceId = instanceIdOfMachine(next, machine);
   if (actual === undefined || instanceId === undefined) return false;
   const { role = 'worker', slot = 0 } = parseMachineName(machine) ?? {};
+  // The zone file's hardware does not apply to the genesis host, and an update that would change its software is refused.
+  if (role === 'director' && isExternalHostId(instanceId)) return true;
   if (outdatedConfigKeys(next, role, instanceId).length > 0) return false;
   const wanted = planMachineInSlot(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;

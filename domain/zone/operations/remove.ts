@@ -5,7 +5,7 @@ import type { PlannedStep } from '../../plan.ts';
 import type { EtcdMembership } from '../../resources/etcd-member.ts';
 import { etcdMembersOf } from '../steps/director-steps.ts';
 import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
-import { planMachineInSlot } from '../layout/layout.ts';
+import { planExistingMachine } from '../layout/layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import {
   assertZoneActive,
@@ -91,7 +91,7 @@ export function planMachineRemoval(
     role,
     instanceId: instanceId ?? '',
     ...(role === 'worker' && instanceId !== undefined ? { node: nodeName({ instanceId, role }) } : {}),
-    ...(role === 'director' ? { members: etcdMembersOf(planMachineInSlot(about.spec, role, slot)) } : {}),
+    ...(role === 'director' ? { members: etcdMembersOf(planExistingMachine(about, role, slot)) } : {}),
     force,
     last,
     parts: going.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),

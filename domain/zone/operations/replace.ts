@@ -58,7 +58,7 @@ export function planMachineReplacement(
   userDataOf: RenderUserData,
 ): ReplacePlan {
   const role = parseMachineName(machine)?.role;
-  if (role === undefined || isExternalHostId(request.instanceId)) {
+  if (role === undefined || (role === 'worker' && isExternalHostId(request.instanceId))) {
     const why = role
       ? 'it is a non-EC2 host; join a new host with "zonewright node join-script", then remove the old one'
       : 'it has no such machine';

@@ -5,6 +5,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { MachineConfigInput } from '../../machine-config.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../../plan.ts';
 import { restoreEncryptsSecrets } from './encrypt-secrets.ts';
+import { assertRestoreHasNoGenesisHost } from './genesis.ts';
 import { iamRoleStep } from '../steps/access-steps.ts';
 import { zoneLayoutWithMachines, planMachineInSlot, type MachinePlan } from '../layout/layout.ts';
 import { machineStepIdPrefix, parseMachineName } from '../layout/machine-names.ts';
@@ -95,6 +96,7 @@ export function planRestore(
 ): RestorePlan {
   const about = zoneOverview(manifest);
   assertZoneActive(about);
+  assertRestoreHasNoGenesisHost(manifest);
   const snapshot = requireProvenSnapshot(about, backup);
   const { zone, environment, domain } = about;
   const directors =

@@ -33,6 +33,7 @@ import {
 } from './encrypt-secrets.ts';
 import { diffBackups, type BackupsChange } from './backup-settings.ts';
 import { unchangeableIssues } from './changeable.ts';
+import { assertUpdateLeavesGenesisHost } from './genesis.ts';
 import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
@@ -291,6 +292,7 @@ export function planUpdate(
     ...directorSlotIssues(manifest.spec, spec),
   ];
   if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
+  assertUpdateLeavesGenesisHost(manifest, { spec, imageId });
   const next = manifestWithRequest(manifest, { ...request, spec, imageId });
   const groups = securityGroupStepsDuringUpdate(next);
   const rules = [

@@ -1,4 +1,5 @@
 /** What EC2 reports about a zone's directors and borders. A restore is planned from it. */
+import { isExternalHostId } from '../../hosts.ts';
 import { parseMachineName, machineStepIdPrefix } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { etcdVolumeStep } from '../steps/slot-steps.ts';
@@ -56,7 +57,8 @@ export async function observeControlPlane(
       machine,
       ...(instanceId === undefined ? {} : { instanceId }),
       privateIp: String(refs.get(instanceStep(machine))?.['privateIp'] ?? ''),
-      state: simplifiedState(instances?.get(instanceId)),
+      // EC2 does not know the genesis host, which must not be taken for a lost director.
+      state: isExternalHostId(instanceId) ? 'running' : simplifiedState(instances?.get(instanceId)),
       hasVolume: !['deleting', 'deleted'].includes(volumes?.get(volumeOf(machine)) ?? 'deleted'),
     };
   };

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
+import { GENESIS_DIRECTOR } from '../../hosts.ts';
 import { dependenciesOf } from '../../plan.ts';
 import { kinds, KINDS_HANDLED_ON_BORDER, type Kind } from '../../resources/index.ts';
 import { ownerSchema } from '../../resources/resource.ts';
@@ -142,7 +143,16 @@ export function withoutManifestEntries(
 ): ZoneManifest {
   const gone = new Set(steps);
   const needs = Object.fromEntries(Object.entries(manifest.needs).filter(([step]) => !gone.has(step)));
-  return { ...manifest, made: manifest.made.filter(({ step }) => !gone.has(step)), needs, updatedAt: at };
+  const rest = {
+    ...manifest,
+    made: manifest.made.filter(({ step }) => !gone.has(step)),
+    needs,
+    updatedAt: at,
+  };
+  if (rest.facts === undefined || !gone.has(`machines/${GENESIS_DIRECTOR.name}/instance`)) return rest;
+  // Later plans must not give the address of a removed genesis host to machines or security groups.
+  const { genesis: _removed, ...facts } = rest.facts;
+  return { ...rest, facts };
 }
 
 /** The values that `zonewright migrate` writes to the zone manifest. */
