@@ -1,6 +1,6 @@
 /** Describes what is lost when a zone is destroyed, for the plans of `zone destroy` and `zone upgrade`. */
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -21,6 +21,10 @@ export const describeZoneDestructionImpact = (
   `stops services: ${services.join(', ') || 'none'}`,
   `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
   ...clusterLines(inCluster),
+  ...machineNames({ made: made.filter(({ kind }) => kind === 'host') }).map(
+    (machine) =>
+      `leaves programs, keys and data on ${machine}, a host outside EC2: afterwards, run its script there with "leave"`,
+  ),
   `cannot be undone: its machines, ${made.filter(({ kind }) => kind === 'data-volume').length} data volumes, certificate authorities and IP addresses are permanently deleted`,
 ];
 

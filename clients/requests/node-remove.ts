@@ -14,7 +14,7 @@ import {
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { isExternalHostId } from '../../domain/hosts.ts';
+import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withDisruptionBudgetNames } from '../terminal/deprecated-fields.ts';
 
@@ -124,6 +124,11 @@ export function formatNodeRemovalPlan(
   ].join('\n');
 }
 
+const WORKER_HOST_NOTE =
+  'the external host still has its private keys: run "./join leave" on it to delete them';
+const GENESIS_HOST_NOTE =
+  'the genesis host still has its private keys and a copy of etcd: run "./genesis leave" on it to delete them, and "zonewright zone update" to close the etcd ports to it';
+
 export const formatNodeRemovalResult = ({
   machine,
   instanceId,
@@ -134,7 +139,7 @@ export const formatNodeRemovalResult = ({
   [
     `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} ${evicted === 1 ? 'pod' : 'pods'} evicted, ${removed} resources deleted`,
     ...(isExternalHostId(instanceId)
-      ? ['the external host still has its private keys: run "./join leave" on it to delete them']
+      ? [machine === GENESIS_DIRECTOR.name ? GENESIS_HOST_NOTE : WORKER_HOST_NOTE]
       : []),
     ...(notBack === undefined ? [] : [`workloads not fully recovered: ${notBack}`]),
   ].join('\n');

@@ -3,7 +3,7 @@ import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo 
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
-import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
+import { KINDS_HANDLED_ON_BORDER, type Kind, type PlanOf } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
 import { failureType, NO_ROLLBACK_FAILURE_TYPE } from './failure-types.ts';
@@ -135,8 +135,21 @@ function rollbackText({ status, undos }: Operation, kept: boolean): string {
   }
   return entries.length + status.progress().steps.length === 0
     ? 'nothing was created'
-    : 'everything was undone';
+    : `everything was undone${hostsText(entries)}`;
 }
+
+/** Says what a rollback leaves on hosts outside EC2, on which zonewright cannot run anything. */
+const hostsText = (entries: readonly UndoEntry[]): string =>
+  [
+    ...new Set(
+      entries.flatMap(({ kind, input }) => (kind === 'host' ? (input.plan as PlanOf<'host'>).address : [])),
+    ),
+  ]
+    .map(
+      (address) =>
+        `; if the host at ${address} has run its script, it keeps its programs, keys and data: run the script there with "leave"`,
+    )
+    .join('');
 
 const namesOf = (stuck: readonly FailedUndo[]): string[] => stuck.map(({ step }) => step);
 
@@ -154,7 +167,7 @@ export function incompleteRollbackFailure(
   return ApplicationFailure.create({
     type: 'Leftover',
     nonRetryable: true,
-    message: `Cannot clean up after "${operation.id}": ${parts.join('; ')}`,
+    message: `Cannot clean up after "${operation.id}": ${parts.join('; ')}${hostsText(operation.undos.entries)}`,
     details: [{ stuck: namesOf(stuck), left }],
     ...(cause ? { cause } : {}),
   });
