@@ -33,10 +33,13 @@ export const prepareCreateZone = async (
   sources: RequestDependencies,
   file: UserDocument,
 ): Promise<OperationRequest<'CreateZone'>> => {
-  const { context } = sources;
-  const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
+  const read = await readNewZoneSpec(sources.context, file);
   return prepareCreateZoneFromSpec(sources, read, documentName(file));
 };
+
+/** Reads the zone file of a new zone, and chooses the zone's number if the file has none. */
+export const readNewZoneSpec = (context: ZonewrightContext, file: UserDocument): Promise<LoadedZoneSpec> =>
+  readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
 
 /**
  * Plans the creation of a zone from a spec that is already loaded.
@@ -49,6 +52,15 @@ export async function prepareCreateZoneFromSpec(
   read: LoadedZoneSpec,
   file: string,
 ): Promise<OperationRequest<'CreateZone'>> {
+  return createZoneRequest(sources, await prepareNewZone(sources, read, file));
+}
+
+/** Checks that the zone can be created, and gathers what its plan needs. @throws {InvalidInput} */
+export async function prepareNewZone(
+  sources: RequestDependencies,
+  read: LoadedZoneSpec,
+  file: string,
+): Promise<PricedZone> {
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const prices = await readPrices(context.prices);
   assertNoUrlCredentialsInZone(read.spec, file);
@@ -58,19 +70,23 @@ export async function prepareCreateZoneFromSpec(
   return withAws(context, async (aws) => {
     mustBeNew(await readZoneManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
     assertNoCidrOverlap(file, read.spec, await listZoneManifests(aws, context.store.bucket));
-    const prepared = {
+    return {
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
       prices,
       isFirstFree: read.isFirstFree === true,
     };
-    const { imageId } = prepared;
-    return imageId === undefined
-      ? requestBeforeBake(sources, prepared)
-      : requestOf(context, prepared, imageId);
   });
 }
 
-interface PricedZone extends PreparedZone {
+export const createZoneRequest = (
+  sources: RequestDependencies,
+  prepared: PricedZone,
+): OperationRequest<'CreateZone'> =>
+  prepared.imageId === undefined
+    ? requestBeforeBake(sources, prepared)
+    : requestOf(sources.context, prepared, prepared.imageId);
+
+export interface PricedZone extends PreparedZone {
   readonly prices: PriceList;
   /** True if the zone file has no zone number, so the first free number was chosen. */
   readonly isFirstFree: boolean;

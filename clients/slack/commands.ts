@@ -14,6 +14,7 @@ export interface ParsedCommand {
 /** Commands that Slack refuses, with the reason. */
 const CLI_ONLY_COMMANDS: ReadonlyMap<string, string> = new Map([
   ['node join-script', 'it writes a script with a secret join token to a local folder'],
+  ['zone genesis-script', 'it writes a script with a secret join token to a local folder'],
 ]);
 
 /** Options that control the terminal's prompt and output. */

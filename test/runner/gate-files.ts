@@ -134,6 +134,7 @@ export const GATE_FILES = {
     'test/zone/mishaps.test.ts': 3,
     'test/zone/reboots.test.ts': 4,
     'test/zone/hosts.test.ts': 5,
+    'test/zone/genesis.test.ts': 8,
     'test/zone/node-router.test.ts': 4,
     'test/zone/monitoring.test.ts': 4,
     'test/zone/settings.test.ts': 15,

@@ -61,15 +61,18 @@ test('every operation type that a person may start has a Slack command', () => {
   assert.deepEqual([...new Set(offered)].toSorted(), wanted.toSorted());
 });
 
-test('every operation command of the CLI is in Slack with its options, except the join script', () => {
+test('every operation command of the CLI is in Slack with its options, except the scripts for hosts', () => {
   const inCli = (flattenCommands(program) as CliCommand[]).filter(({ options }) =>
     options.some(({ long }) => long === '--if-free'),
   );
   assert.ok(inCli.length > 25);
   for (const command of inCli) {
     for (const { args } of command.examples()) {
-      if (command.name() === 'join-script') {
-        assert.throws(() => parse(args), /Cannot run "node join-script" from Slack: .* secret join token/);
+      if (['join-script', 'genesis-script'].includes(command.name())) {
+        assert.throws(
+          () => parse(args),
+          new RegExp(`Cannot run "\\w+ ${command.name()}" from Slack: .* secret join token`),
+        );
         continue;
       }
       const inSlack = slackOptions(parse(args.replace(/ --(detach|log)\b/, '')).command);

@@ -1,12 +1,13 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
 import type { SettingsOptions } from '../../requests/update-settings.ts';
 import type { CliCommand } from '../shared/command.ts';
+import type { HostScriptOptions } from '../../requests/host-script.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
 import { addZoneAuditCommand } from './audit.ts';
 import { parsePercent } from '../shared/numbers.ts';
-import { bootLogOption, parseDurationOrZero } from '../shared/operation-options.ts';
+import { bootLogOption, parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
 import type { OperationRequestBuilder } from '../shared/perform.ts';
 import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
 import { addAccessCommands } from './access.ts';
@@ -60,6 +61,22 @@ export function addZoneCommands(program: CliCommand): void {
         'Start it now, and approve it later with "op approve" or in Slack',
       ),
     create,
+  );
+
+  setStartOperationAction(
+    'CreateZone',
+    zone
+      .command('genesis-script')
+      .argument('<file>', 'zone file with a "hosts" section (for machines outside EC2)')
+      .option('--address <address>', 'IP address of the external host (required)')
+      .option('--out <folder>', 'folder to write the genesis script to (default: genesis-<zone>)')
+      .option('--expires <duration>', 'lifetime of the join token (default: 1h)', parseDuration)
+      .description(
+        'create a zone whose first director is a host outside EC2, and write the script for that host',
+      )
+      .example('zone genesis-script zone.yaml --address 192.168.10.5'),
+    async (sources, file: string, options: HostScriptOptions) =>
+      (await import('../../requests/genesis-script.ts')).prepareGenesisScript(sources, file, options),
   );
 
   zone
