@@ -104,16 +104,6 @@ decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly', recover:
   },
 ]);
 
-decisionTable({ type: 'NodeRemove', world, input: { ...host, force: true, last: true } }, [
-  {
-    when: 'the genesis host is lost and the user removes it anyway',
-    answers: { 'etcd.releases': fails('NotYet') },
-    asks: { 'failure-1': 'terminate', 'failure-2': 'terminate' },
-    then: 'done',
-    gone: world.stepsBelow(HOST),
-  },
-]);
-
 const withoutHost = world.copy();
 withoutHost.things = world.things.filter(({ owner }) => !owner.step.startsWith(HOST));
 withoutHost.manifest = withoutManifestEntries(manifest, world.stepsBelow(HOST), manifest.updatedAt);

@@ -34,6 +34,7 @@ import {
   type Documents,
 } from './recovery-fixture.ts';
 import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
+import { GENESIS, HOSTS } from './genesis-fixtures.ts';
 
 const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
 const HTTP = { public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }] };
@@ -199,6 +200,13 @@ suite('a drill', () => {
       { bucket, ...request },
       nodeUserData,
     );
+
+  test('of a zone with a genesis host gets an EC2 director', async () => {
+    const [zone, facts] = [{ hosts: HOSTS }, { genesis: GENESIS }];
+    const manifest = plannedManifest(planOf(zone, facts), zoneSpec(zone), zoneFacts(facts));
+    const { outline } = await drill(backupDocuments({ ...manifest, createdAt: CREATED }, {}));
+    assert.equal(outline.facts.genesis, undefined);
+  });
 
   const PRODUCTION: Partial<ZoneSpecInput> = {
     border: { instanceType: 't3.small', loadBalancer: true },
