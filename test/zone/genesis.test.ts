@@ -108,8 +108,7 @@ suite('a zone that starts on a genesis host', { timeout: 1_200_000 }, () => {
     await host.run('rm -r /var/lib/etcd; test ! -e /usr/local/bin/etcd');
   });
 
-  test('becomes healthy once the script has run, with no token in the history', async (t) => {
-    t.diagnostic((await good('op', 'explain', `create-${zone.name}`)).stdout);
+  test('becomes healthy once the script has run, with no token in the history', async () => {
     assert.deepEqual([...(await machinesOf(zone.name)).keys()], ['border-0']);
     await killAndRestart('workers');
     assert.match(await host.run('cd /root/first; sha256sum -c SHA256SUMS; ./genesis'), /this host is ready/);
@@ -160,20 +159,12 @@ suite('a zone that starts on a genesis host', { timeout: 1_200_000 }, () => {
     await good('zone', 'adopt', zone.name, ...KEEP);
   });
 
-  test('is destroyed once the user has disconnected the VPC, after which the host can leave', async (t) => {
+  test('is destroyed once the user has disconnected the VPC, after which the host can leave', async () => {
     const { stderr } = await good('zone', 'destroy', zone.name, '--detach', ...KEEP);
     assert.match(stderr, /leaves programs, keys and data on director-3/);
-    const has = async (kind: string) =>
-      (await awsProxy().inventory()).filter(
-        (one) => one.kind === kind && one.tags['zonewright:zone'] === zone.name,
-      ).length;
-    await until(
-      'only the subnet of the connection to be left',
-      300,
-      async () => (await has('subnet')) === 1,
-      3_000,
-    );
-    t.diagnostic((await good('op', 'explain', `destroy-${zone.name}`)).stdout);
+    const isBlocked = async () =>
+      (await good('op', 'explain', `destroy-${zone.name}`)).stdout.includes(host.interfaceId);
+    await until('the destruction to wait for the connection', 180, isBlocked, 3_000);
     await host.run('/root/first/genesis leave; test ! -e /var/lib/etcd');
     await host.remove();
     await historyOf(`destroy-${zone.name}`);
