@@ -35,6 +35,16 @@ const DIRECTOR_FILES = {
 };
 
 /**
+ * Kills the API server whenever etcd exits by itself, as a removed member does. A removed EC2 director is terminated, but
+ * a host keeps running, and kubelets would stay connected to an API server that can no longer answer them.
+ */
+const API_SERVER_FOLLOWS_ETCD = {
+  '/etc/systemd/system/etcd.service.d/zonewright-genesis.conf': `[Service]
+ExecStopPost=-+/bin/sh -c 'test "$$EXIT_CODE" != exited || systemctl kill --signal=KILL kube-apiserver.service'
+`,
+};
+
+/**
  * A script for Debian's python3 that makes a host a worker node, or the first director of a new zone. It contains the join
  * token, so keep it private.
  */
@@ -54,7 +64,11 @@ export function renderJoinScript({ hosts, architecture, expiresAt, ...given }: J
     configPath: MACHINE_CONFIG_PATH,
     secretPath: HOST_SECRET_PATH,
     processor: architecture === 'arm64' ? 'aarch64' : architecture,
-    files: { ...files, [authorityProfile('kubernetes', config.domain).path]: authority },
+    files: {
+      ...files,
+      ...(config.role === 'director' && API_SERVER_FOLLOWS_ETCD),
+      [authorityProfile('kubernetes', config.domain).path]: authority,
+    },
     keys: ['/etc/kubernetes/pki', '/etc/zonewright/pki', NODE_CREDENTIALS_DIR, NODE_SECRETS_DIR],
   };
   return [

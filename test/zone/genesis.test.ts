@@ -188,6 +188,8 @@ suite('the genesis host', { timeout: 1_200_000 }, () => {
   test('is replaced by an EC2 director, which keeps the services', async () => {
     const { stdout } = await good('node', 'replace', zone.name, 'director-3', ...KEEP);
     assert.match(stdout, /run "\.\/genesis leave"/);
+    // Kubelets that connected while the host's API server was starting would otherwise never leave it.
+    assert.match(await host.run('journalctl -u kube-apiserver | grep status=9/KILL'), /code=killed/);
     await zone.waitUntilHealthy();
     await assertServes();
     assert.match(await kubectl(await zone.machine('border-0'), 'get', 'pods'), /web.* Running/);
