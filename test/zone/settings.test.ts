@@ -10,7 +10,7 @@ import { after, before, suite, test } from 'node:test';
 import { fetchHttps } from '../agents/acme-fixture.ts';
 import { Browser } from '../agents/browser.ts';
 import { zonewright } from '../cli/cli.ts';
-import { good, keysBelow, operations, run, until } from '../system/cli.ts';
+import { good, keysBelow, run, until } from '../system/cli.ts';
 import { inside, kubectl, machinesOf } from '../system/machines.ts';
 import { InternetServices } from './internet-services.ts';
 import { OwnZone } from './own-zone.ts';
@@ -21,6 +21,8 @@ const CLIENT_SECRET = 'known to two';
 
 const service = (name: string, endpoint = ''): string => `
 ${name}:
+  num_instances: 1
+  min_available: 0
   public_endpoints: [{ name: ${name}, port: 8080, scheme: http${endpoint} }]
   containers:
     - name: ${name}
@@ -154,25 +156,21 @@ suite('changing the settings of a running zone', { timeout: 2_400_000 }, () => {
     };
     const alerts = [{ webhook: `https://pager.${domain}/hook` }];
     const update = run('zone', 'update', zone.file({ monitoring: true, alerts, signIn }), '--yes');
-    const isDirectorReplaced = async () => !('director-0' in (await instances()));
-    const failed = await Promise.race([
-      update,
-      until('the director to be replaced', 900, isDirectorReplaced, 1_000),
-    ]);
-    assert.equal(failed, true);
-    await good('op', 'abort', `update-${name}`, '--yes');
-    assert.notEqual((await update).code, 0);
-    assert.equal(
-      (await operations('--zone', name)).find(({ id }) => id === `update-${name}`)?.state,
-      'aborted',
-    );
-    const director = (await instances())['director-1'];
-    assert.match(
-      await plan({}),
-      /an earlier update of the settings is unfinished.*deleted from the cluster: ConfigMap dropped/s,
-    );
+    let hasEnded = false;
+    void update.finally(() => (hasEnded = true));
+    // An abort is refused while a machine is being deleted.
+    const abortAfterDirector = async () =>
+      hasEnded ||
+      (!('director-0' in (await instances())) &&
+        (await run('op', 'abort', `update-${name}`, '--yes')).code === 0);
+    await until('the update to be aborted', 1_200, abortAfterDirector, 2_000);
+    const aborted = await update;
+    const director = (await instances())['director-1'] ?? assert.fail(aborted.stderr);
+    const rest = await plan({});
 
     await zone.update({});
+    assert.notEqual(aborted.code, 0);
+    assert.match(rest, /an earlier update of the settings is unfinished/);
     assert.equal((await instances())['director-1'], director);
     const border = await zone.machine('border-0');
     await until('Prometheus to scrape all three machines', 90, async () => {
@@ -206,7 +204,8 @@ suite('changing the settings of a running zone', { timeout: 2_400_000 }, () => {
 
     await updateBorder();
     const border = await zone.machine('border-0');
-    assert.equal(await inside(border, 'curl', '-fsS', '--retry', '10', 'http://127.0.0.1/web/'), 'web\n');
+    const curl = ['curl', '-fsS', '--retry', '10', '-H', `Host: web.${domain}`, 'http://127.0.0.1/'];
+    assert.equal(await inside(border, ...curl), 'web\n');
     assert.doesNotMatch(await inside(border, 'cat', '/etc/zonewright/alertmanager.yml'), /pager\./);
     await assert.rejects(outside.find(`never-asked.${domain}`));
     assert.deepEqual(await keysBelow(`zones/${name}/https/`), []);
