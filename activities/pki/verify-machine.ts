@@ -11,6 +11,7 @@ import {
   instanceProfileStep,
   iamRoleStep,
 } from '../../domain/zone/steps/access-steps.ts';
+import { formerSettingsOfInstance } from '../../domain/zone/layout/former-settings.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { planExistingMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
@@ -58,7 +59,10 @@ export async function verifyMachineIdentity(
 }
 
 /** Derives from the manifest the expected identity of the machine that a certificates step belongs to. */
-function expectedIdentity({ zone, domain, spec, facts, made }: ZoneManifest, step: string, plan: Plan) {
+function expectedIdentity(manifest: ZoneManifest, step: string, plan: Plan) {
+  const { zone, domain, facts, made } = manifest;
+  // A machine that an update has yet to replace keeps the certificates of its own settings.
+  const { spec } = formerSettingsOfInstance(manifest, plan.instanceId) ?? manifest;
   const name = /^machines\/([^/]+)\//.exec(step)?.[1] ?? '';
   const machine = parseMachineName(name);
   const refs = resourceRefsByStep(made);

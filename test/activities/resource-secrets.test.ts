@@ -18,6 +18,8 @@ import { machineCertificatesHandler } from '../../activities/pki/machine-certifi
 import { deliverResourceSecrets } from '../../activities/pki/resource-secrets.ts';
 import { generateKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { prepareZoneSpecForUpdate } from '../../clients/credentials-in-files.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
+import { prepareResourcesUpdate } from '../../clients/requests/update-resources.ts';
 import { uploadResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
 import {
   initialResourcesForPlan,
@@ -31,6 +33,7 @@ import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { RESOURCE_SECRETS_ID, resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
@@ -43,7 +46,7 @@ import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createRecordedMachines, recordCertificates } from './known-machine.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-handler.ts';
+import { handlerRunner, inActivity, retryActivity, SETTINGS, uniqueOwner } from './run-handler.ts';
 
 const PASSWORD = 'correct-horse-battery';
 const PIN = '918273645';
@@ -212,7 +215,7 @@ test('a Secret reaches Kubernetes without its value appearing in the zone store 
   for (const key of new Set(keys)) assertNoSecret((await read(key)) ?? '', key);
 });
 
-test('only a border receives the Secrets, and only while its zone is being created', async () => {
+test('only a border receives the Secrets, and not in an active zone whose resources stay as they are', async () => {
   const digest = rendered[0]?.digest ?? '';
   for (const [state, role, isGiven] of [
     ['active', 'border', false],
@@ -226,7 +229,64 @@ test('only a border receives the Secrets, and only while its zone is being creat
   }
 });
 
+test('an update delivers changed Secrets to an active zone, deletes obsolete objects, and then the sealed copy', async () => {
+  const [entry] = sourcesWith('changed');
+  const before = withoutSecretValues(
+    { ...zoneSpec({ zone: 6 }), resources: sourcesWith(PASSWORD) },
+    rendered,
+  );
+  const manifest = await changeManifest({ state: 'active', spec: before });
+  writeFileSync(
+    join(folder, 'chart/templates/all.yaml'),
+    FILES['chart/templates/all.yaml'].split('---')[0] ?? '',
+  );
+  const spec = { ...before, resources: [entry ?? assert.fail()] };
+  const context = {
+    aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
+    store: { bucket },
+  };
+  const sources = { context, tool: obtainToolByName } as unknown as RequestDependencies;
+  const file = { file: join(folder, 'zone.yaml'), written: spec, spec };
+  const { change, provide } = (await prepareResourcesUpdate(sources, manifest, file, [])) ?? assert.fail();
+  await provide();
+  await changeManifest({ settingsUpdate: { resources: change } });
+
+  const reader = newReader();
+  const mutations = storedResourceMutations(plane.access.kubernetes, cloud.clients.s3, (digest) =>
+    reader.read(digest),
+  );
+  // Answer the requests of earlier tests now: the signer misses one that is made in the second of its last answer.
+  await signCertificateRenewalRequests(pki, bucket, signal);
+  await sleep(1_100);
+  for (const { digest, stages = 0 } of change.apply)
+    for (let stage = 0; stage < stages; stage++)
+      await retryActivity(async () => {
+        await signCertificateRenewalRequests(pki, bucket, signal);
+        return inActivity(() => mutations['resources.apply']({ bucket, digest, stage }));
+      });
+  const { core } = connectKubernetes(plane.access.kubernetes, signal);
+  const name = { name: 'db', namespace: 'shop' };
+  assert.equal(atob((await core.readNamespacedSecret(name)).data?.['password'] ?? ''), 'changed');
+  await assert.rejects(core.readNamespacedConfigMap(name), { code: 404 });
+
+  const prefixes = [resourceSecretsFolder(zone)];
+  const purge = () =>
+    inActivity(() => storeMutations(cloud.clients, { bucket })['store.purge']({ zone, prefixes }));
+  assert.deepEqual(await purge(), { deleted: 2 });
+  await changeManifest({ settingsUpdate: undefined });
+  await assert.rejects(purge(), /Cannot empty/);
+});
+
+test('a machine that still runs with earlier settings gets its requests signed', async () => {
+  const manifest = await changeManifest({});
+  await changeManifest(withSettings(manifest, { spec: { ...manifest.spec, monitoring: true } }));
+  await sleep(1_100);
+  await newReader().read('any');
+  assert.deepEqual(await signCertificateRenewalRequests(pki, bucket, signal), { signed: 1, problems: [] });
+});
+
 test('destroying the zone deletes the sealed Secrets', async () => {
+  await uploadResourceSecrets(cloud.clients, bucket, zone, rendered);
   const kept = () => listObjectVersions(cloud.clients.s3, bucket, resourceSecretsFolder(zone), signal);
   assert.equal((await kept()).length, 1);
   await changeManifest({ state: 'destroying' });

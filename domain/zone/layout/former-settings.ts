@@ -35,13 +35,19 @@ export function withSettings(manifest: ZoneManifest, change: Partial<MachineSett
   return outdated.length === 0 ? next : { ...next, formerSettings: outdated };
 }
 
+/** The earlier settings that an instance still runs with, or `undefined` if it is up to date. */
+export const formerSettingsOfInstance = (
+  { formerSettings }: ZoneManifest,
+  instanceId: string,
+): MachineSettings | undefined => formerSettings?.find(({ instances }) => instances.includes(instanceId));
+
 /** The keys of `machine.json` in which a machine differs from the zone's settings, such as `https`. Empty if none. */
 export function outdatedConfigKeys(
   manifest: ZoneManifest,
   role: MachineRole,
   instanceId: string | undefined,
 ): string[] {
-  const former = manifest.formerSettings?.find(({ instances }) => instances.includes(instanceId ?? ''));
+  const former = formerSettingsOfInstance(manifest, instanceId ?? '');
   return former === undefined ? [] : differingKeys(manifest, role, former);
 }
 
