@@ -1,7 +1,10 @@
-/** Runs as `zonewright-join.service` at every boot of a zone's machine. systemd restarts it if it fails. */
+/**
+ * Runs as `zonewright-join.service` from every boot of a zone's machine, and keeps running to follow key rotations.
+ * systemd restarts it if it fails.
+ */
 import { readFileSync } from 'node:fs';
-import { joinZone } from './join/join.ts';
 import { JoinReport } from './join/report.ts';
+import { joinAndFollowRotations } from './join/rotation.ts';
 import { ensureMachineConfig } from './join/user-data.ts';
 import { MachineFiles } from './host/files.ts';
 import { readMachineMetadata, readUserData } from './host/metadata.ts';
@@ -12,7 +15,7 @@ const files = new MachineFiles('/');
 const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(), files);
 try {
   if (await ensureMachineConfig(files, readUserData))
-    await joinZone({
+    await joinAndFollowRotations({
       files,
       systemd,
       report,

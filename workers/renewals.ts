@@ -6,23 +6,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkerAwsClients } from '../activities/cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../activities/cloud/store/manifests.ts';
-import { putObject, readObject } from '../activities/cloud/store/objects.ts';
+import { readObject } from '../activities/cloud/store/objects.ts';
 import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
 import { deliverMetricGateSecrets } from '../activities/pki/gate-secrets.ts';
-import { readExistingCsrs, signMachineCsrs } from '../activities/pki/machine-document.ts';
-import { verifyMachineIdentity } from '../activities/pki/verify-machine.ts';
-import {
-  servicesPlacedOnMachine,
-  serviceCertificateProfiles,
-  secretsForMachine,
-} from '../activities/pki/placed-services.ts';
+import { signMachineAgain } from '../activities/pki/machine-renewal.ts';
+import { secretsForMachine } from '../activities/pki/placed-services.ts';
 import { deleteUnusedOAuth2Clients } from '../activities/pki/oauth2-clients.ts';
 import { deliverResourceSecrets } from '../activities/pki/resource-secrets.ts';
 import { deliverSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
-import { FORMAT_METADATA, parseStoredDocument } from '../domain/store/formats.ts';
-import { machineCertificates } from '../domain/resources/machine-certificates.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
 import { manifestKey } from '../domain/zone/state/manifest.ts';
 import { writeLog } from './log.ts';
@@ -139,20 +132,7 @@ async function renew(
       'ForeignResource',
       `the certificates file is not in the manifest of zone "${zone}"`,
     );
-  const plan = parseStoredDocument(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
-  const { operation = '' } = manifest;
-  await verifyMachineIdentity(clients, plan, { ...entry.owner, zone: manifest.zone, operation }, signal);
-  const services = await servicesPlacedOnMachine(clients.s3, manifest.zone, plan, signal);
-  const profiles = serviceCertificateProfiles(plan, services);
-  const requests = await readExistingCsrs(clients, plan, profiles, signal);
-  const document = JSON.stringify(await signMachineCsrs(clients, plan, requests, signal));
-  await putObject(
-    clients.s3,
-    name,
-    document,
-    { ifMatch: object.etag },
-    { signal, tags: object.tags, metadata: FORMAT_METADATA },
-  );
+  const { plan, services } = await signMachineAgain(clients, { manifest, entry, object }, signal);
   await deliverSecrets(clients, plan, secretsForMachine(manifest, plan, services), signal)
     .finally(() => deliverMetricGateSecrets(clients, manifest.zone, plan, signal))
     .finally(() => deliverResourceSecrets(clients, manifest, plan, signal));

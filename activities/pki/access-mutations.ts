@@ -121,15 +121,17 @@ function sign(
     lifetimeDays: (to.getTime() - notBefore.getTime()) / DAY,
   } as const;
   const key = requireStrongKey(publicKey, person);
+  const [, otherHostCa] = sshHosts.trusted;
   const ssh = { of: 'person', publicKey, keyId: person, principals: [may], from: notBefore, to } as const;
   return {
     person,
     may,
     expiresAt,
     certificate: signPublicKey(key, { profile, authority: kubernetes, notBefore, serial }),
-    authority: kubernetes.certificatePem,
+    authority: kubernetes.trusted.join(''),
     sshCertificate: signSshCertificate(ssh, sshPeople),
     sshAuthority: sshPublicKey(sshHosts.certificatePem),
+    ...(otherHostCa !== undefined && { otherSshAuthority: sshPublicKey(otherHostCa) }),
   };
 }
 

@@ -24,7 +24,7 @@ import { encryptWithKmsDataKey, sealCreatingFirstKey } from '../cloud/store/seal
 import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { createSelfSignedCa } from './authority.ts';
-import { parseCertificate } from './certificate.ts';
+import { parseCertificate, type KeyPair } from './certificate.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
 type Plan = PlanOf<'authority'>;
@@ -46,7 +46,7 @@ export const authorityHandler = (
     const pem = sealedKey ? certificateIn(sealedKey.text, plan) : object.text;
     const mismatch = [
       ...(sealedKey ? [] : ['its certificate exists, its key does not']),
-      ...(certificate && certificate.text !== pem ? ['its certificate does not match its key'] : []),
+      ...(certificate && !certificate.text.includes(pem) ? ['its certificate does not match its key'] : []),
     ];
     return [
       {
@@ -59,8 +59,7 @@ export const authorityHandler = (
   },
 
   async create(plan, { tags, signal }) {
-    const { commonName, organization, lifetimeDays } = profileOf(plan);
-    const pair = await createSelfSignedCa({ commonName, organization }, lifetimeDays);
+    const pair = await createKeyPairFor(plan);
     const name = caObjectNames(plan).sealedKey;
     const seal = () => encryptWithKmsDataKey(kms, pair.keyPem, encryptionContextOf(name), signal);
     const content = {
@@ -120,6 +119,12 @@ const refOf = (plan: Plan, pem: string): Ref => ({
 
 const certificateIn = (text: string, plan: Plan): string =>
   parseStoredJsonText(sealedKeySchema, text, caObjectNames(plan).sealedKey.key).certificate;
+
+/** Creates a CA's first or next key. All have the same subject; a certificate names its issuer by key identifier. */
+export function createKeyPairFor(plan: Plan): Promise<KeyPair> {
+  const { commonName, organization, lifetimeDays } = profileOf(plan);
+  return createSelfSignedCa({ commonName, organization }, lifetimeDays);
+}
 
 function profileOf({ profile, zone }: Plan) {
   const known: readonly string[] = [...AUTHORITY_IDS, SERVICES_AUTHORITY];

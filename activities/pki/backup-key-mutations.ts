@@ -10,6 +10,7 @@ import {
   manifestOfRecoverySet,
   type BackupApiServerSettings,
 } from '../../domain/backups/recovery-set.ts';
+import { membersOf } from '../../domain/pki/keyset.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { FORMAT_METADATA, parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
@@ -17,10 +18,9 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { deleteS3ObjectVersion, putObject, readObject } from '../cloud/store/objects.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
-import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
-import { sealedKeySchema } from './authority-store.ts';
+import { openKeyset, sealedKeySchema } from './authority-store.ts';
 import { machineStoreKeys } from './machine-document.ts';
 import { encryptForMachine } from './seal-for-machine.ts';
 import { encryptionConfigurationFor } from './secrets-encryption.ts';
@@ -53,8 +53,8 @@ export const backupKeyMutations = (clients: Store, { bucket }: StoreSettings) =>
       const { serviceCidr } = manifestOfRecoverySet(set).spec.kubernetes;
       const document = encryptionKeyOfRecoverySet(set);
       if (document?.sealed === undefined) return { serviceCidr };
-      const { key } = parseStoredJsonText(sealedKeySchema, document.text, `"${document.key}" of "${folder}"`);
-      const privateKey = await decryptWithKmsDataKey(clients.kms, key, document.sealed.place, signal).catch(
+      const keyset = parseStoredJsonText(sealedKeySchema, document.text, `"${document.key}" of "${folder}"`);
+      const opened = await openKeyset(clients.kms, keyset, document.sealed.place, signal).catch(
         (cause: Error) => {
           // Node's crypto has no code for this error, and an unknown error would be retried.
           if (!cause.message.includes('unable to authenticate data')) throw cause;
@@ -62,9 +62,11 @@ export const backupKeyMutations = (clients: Store, { bucket }: StoreSettings) =>
           throw new ZonewrightError('GateFailed', message, { cause });
         },
       );
-      // All backups with the same key share one id, so a border's folder does not grow with each backup.
-      const keyId = hash('sha256', key.ciphertext).slice(0, 16);
-      const secret = { id: backupKeySecretId(keyId), text: encryptionConfigurationFor(privateKey) };
+      // All backups with the same keys share one id, so a border's folder does not grow with each backup.
+      const ciphertexts = membersOf(keyset).map(({ key }) => key.ciphertext);
+      const keyId = hash('sha256', ciphertexts.join()).slice(0, 16);
+      const text = encryptionConfigurationFor(...opened.map(({ keyPem }) => keyPem));
+      const secret = { id: backupKeySecretId(keyId), text };
       await deliverToBorders(clients, bucket, zone, secret, signal);
       return { keyId, serviceCidr };
     },

@@ -37,8 +37,9 @@ async function keyProblem(
 ): Promise<string | undefined> {
   const location = parseStoredDocument(authority.plan, plan, `the plan of step "${step}"`);
   try {
-    const { certificatePem } = await loadCaKeyPair(clients, location, signal);
-    return parseCertificate(certificatePem).fingerprint === ref?.['fingerprint']
+    const { trusted } = await loadCaKeyPair(clients, location, signal);
+    // A rotation records a key only after it has become active.
+    return trusted.some((pem) => parseCertificate(pem).fingerprint === ref?.['fingerprint'])
       ? undefined
       : 'it is not the one that the manifest records';
   } catch (error) {

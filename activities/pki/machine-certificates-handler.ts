@@ -63,7 +63,7 @@ export const machineCertificatesHandler = (
     await assertMayMutate('a signature', `${plan.authorities}/`);
     const manifest = await verifyMachineIdentity(clients, plan, owner, signal);
     await deliverSecretsKey(clients, manifest, plan, requests, signal);
-    const document = await signMachineCsrs(clients, plan, requests, signal);
+    const document = await signMachineCsrs(clients, manifest.spec, plan, requests, signal);
     await putObject(
       clients.s3,
       resultName(plan),

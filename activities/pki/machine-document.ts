@@ -1,6 +1,6 @@
 /** Reads a machine's certificate signing requests (CSRs) and builds the document with its certificates. */
 import type { S3Client } from '@aws-sdk/client-s3';
-import { DAY } from '../../domain/durations.ts';
+import { DAY, MINUTE } from '../../domain/durations.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { zoneStoreKeysOfMachine, type MachineCertificates } from '../../domain/machine-config.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
@@ -8,11 +8,12 @@ import { parse } from '../../domain/input/parse.ts';
 import { SERVICE_ACCOUNT_KEY, SSH_HOST_FILES, type AuthorityId } from '../../domain/pki/authorities.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject, listObjectVersions, type StoredObject } from '../cloud/store/objects.ts';
-import { loadCaKeyPair } from './authority-store.ts';
+import { loadCaKeyPair, type LoadedCa } from './authority-store.ts';
 import { deriveSerial } from './authority.ts';
-import { backdatedNotBefore, type KeyPair } from './certificate.ts';
+import { backdatedNotBefore, parseCertificate, type KeyPair } from './certificate.ts';
 import { encryptForMachine } from './seal-for-machine.ts';
 import { csrPublicKey, signCsr } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
@@ -72,10 +73,12 @@ export const readExistingCsrs = (
 /** Signs the CSRs of a machine that the caller has verified. The same CSRs give the same certificates. */
 export async function signMachineCsrs(
   clients: Keys,
+  spec: Pick<ZoneSpec, 'certificates'>,
   plan: Plan,
-  requests: readonly MachineCsr[],
+  uploaded: readonly MachineCsr[],
   signal: AbortSignal,
 ): Promise<MachineCertificates> {
+  const requests = withZoneLifetime(spec, plan, uploaded);
   const authorities = await openAuthorities(clients, plan, requests, signal);
   return {
     certificates: Object.fromEntries(
@@ -85,17 +88,34 @@ export async function signMachineCsrs(
       ]),
     ),
     authorities: Object.fromEntries(
-      Object.entries(authorities).map(([id, { certificatePem }]) => [id, certificatePem]),
+      Object.entries(authorities).map(([id, { trusted }]) => [id, trusted.join('')]),
     ) as MachineCertificates['authorities'],
     ...sshOf(requests, authorities),
     ...(await serviceAccountKey(clients, plan, requests, signal)),
   };
 }
 
+/** Applies `certificates.lifetimeMinutes` to the machine's own certificates that it renews. */
+function withZoneLifetime(
+  { certificates }: Pick<ZoneSpec, 'certificates'>,
+  plan: Plan,
+  requests: readonly MachineCsr[],
+): readonly MachineCsr[] {
+  if (certificates === undefined) return requests;
+  const lifetimeDays = (certificates.lifetimeMinutes * MINUTE) / DAY;
+  const renewed = machineCertificateProfiles(plan).flatMap(({ id, neededUntil }) =>
+    neededUntil ? [] : [id],
+  );
+  return requests.map(({ profile, csr }) => ({
+    profile: renewed.includes(profile.id) ? { ...profile, lifetimeDays } : profile,
+    csr,
+  }));
+}
+
 /** Signs the SSH host certificate. It expires with the X.509 certificate of the same key, which the machine renews. */
 function sshOf(
   requests: readonly MachineCsr[],
-  authorities: Readonly<Record<AuthorityId, KeyPair>>,
+  authorities: Readonly<Record<AuthorityId, LoadedCa>>,
 ): Pick<MachineCertificates, 'ssh'> {
   const request = requests.find(({ profile }) => profile.id === SSH_HOST_FILES.id);
   if (request === undefined) return {};
@@ -112,7 +132,7 @@ function sshOf(
   return {
     ssh: {
       certificate: signSshCertificate(contents, authorities['ssh-hosts']),
-      people: sshPublicKey(authorities['ssh-people'].certificatePem),
+      people: authorities['ssh-people'].trusted.map(sshPublicKey).join('\n'),
     },
   };
 }
@@ -123,13 +143,17 @@ async function serviceAccountKey(
   plan: Plan,
   requests: readonly MachineCsr[],
   signal: AbortSignal,
-): Promise<Pick<MachineCertificates, 'serviceAccountKey'>> {
+): Promise<Pick<MachineCertificates, 'serviceAccountKey' | 'serviceAccountPublicKeys'>> {
   const { id, sealedFor } = SERVICE_ACCOUNT_KEY;
   const request = requests.find(({ profile }) => profile.id === sealedFor);
   if (plan.role !== 'director' || !request) return {};
   const location = { bucket: plan.bucket, prefix: plan.authorities, profile: id };
-  const { keyPem } = await loadCaKeyPair(clients, location, signal);
-  return { serviceAccountKey: encryptForMachine(request.csr.text, id, keyPem) };
+  const { keyPem, trusted } = await loadCaKeyPair(clients, location, signal);
+  const publicKeys = trusted.map((pem) => parseCertificate(pem).publicKeyPem);
+  return {
+    serviceAccountKey: encryptForMachine(request.csr.text, id, keyPem),
+    ...(publicKeys.length > 1 && { serviceAccountPublicKeys: publicKeys.join('') }),
+  };
 }
 
 /** The CAs sent to every machine. Never add one: machine agents of 0.1.0 and 0.2.0 reject a CA they do not know. */
@@ -145,7 +169,7 @@ async function openAuthorities(
   plan: Plan,
   requests: readonly MachineCsr[],
   signal: AbortSignal,
-): Promise<Record<AuthorityId, KeyPair>> {
+): Promise<Record<AuthorityId, LoadedCa>> {
   const ids = new Set([...ALWAYS_SENT, ...requests.flatMap(({ profile }) => authoritiesFor(profile))]);
   const pairs = await Promise.all(
     [...ids].map(async (profile) => {
@@ -153,7 +177,7 @@ async function openAuthorities(
       return [profile, await loadCaKeyPair(clients, location, signal)] as const;
     }),
   );
-  return Object.fromEntries(pairs) as Record<AuthorityId, KeyPair>;
+  return Object.fromEntries(pairs) as Record<AuthorityId, LoadedCa>;
 }
 
 const signOne = (plan: Plan, profile: CertificateProfile, csr: StoredObject, authority: KeyPair): string =>
@@ -162,9 +186,15 @@ const signOne = (plan: Plan, profile: CertificateProfile, csr: StoredObject, aut
     profile,
     authority,
     // Both values derive from the CSR and its upload time, so every attempt yields the same certificate,
-    // while a renewal, which reuses the key, gets a new serial.
+    // while a renewal, which reuses the key, gets a new serial. So does a rotated CA, which keeps its subject.
     notBefore: backdatedNotBefore(csr.modifiedAt),
-    serial: deriveSerial(plan.instanceId, profile.id, csr.text, csr.modifiedAt.toISOString()),
+    serial: deriveSerial(
+      plan.instanceId,
+      profile.id,
+      csr.text,
+      csr.modifiedAt.toISOString(),
+      authority.certificatePem,
+    ),
   });
 
 /** A CSR that a machine has uploaded to its folder in the zone store. */

@@ -6,10 +6,9 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
-import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import { sealedKeySchema } from './authority-store.ts';
+import { openKeyset, sealedKeySchema } from './authority-store.ts';
 import { readStoredSecret } from './stored-secrets.ts';
 
 /** Checks that KMS can still decrypt what a new zone will need. The plaintexts are discarded. */
@@ -24,8 +23,8 @@ export const recoveryKeyQueries = (
       const set = await readRecoverySet(clients.s3, { bucket, folder: backupFolder(zone, backup) }, signal);
       const document = set && encryptionKeyOfRecoverySet(set);
       if (document?.sealed === undefined) return;
-      const { key } = parseStoredJsonText(sealedKeySchema, document.text, `"${document.key}" of "${backup}"`);
-      await decryptWithKmsDataKey(clients.kms, key, document.sealed.place, signal);
+      const keyset = parseStoredJsonText(sealedKeySchema, document.text, `"${document.key}" of "${backup}"`);
+      await openKeyset(clients.kms, keyset, document.sealed.place, signal);
     },
   ),
 

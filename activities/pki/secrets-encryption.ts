@@ -16,6 +16,6 @@ export function deriveSecretboxKey(privateKeyPem: string): SecretboxKey {
   };
 }
 
-/** Returns an EncryptionConfiguration that reads plain and encrypted Secrets. The text contains the key. */
-export const encryptionConfigurationFor = (privateKeyPem: string): string =>
-  renderEncryptionConfiguration([deriveSecretboxKey(privateKeyPem)], 'encrypted');
+/** Returns an EncryptionConfiguration that reads plain and encrypted Secrets. The text contains the keys. */
+export const encryptionConfigurationFor = (...privateKeyPems: readonly string[]): string =>
+  renderEncryptionConfiguration(privateKeyPems.map(deriveSecretboxKey), 'encrypted');

@@ -19,6 +19,9 @@ export interface MissingCertificate {
   readonly keyPem: string;
 }
 
+export const isStillNeeded = (files: MachineFiles, { neededUntil }: CertificateProfile): boolean =>
+  neededUntil === undefined || files.read(neededUntil) === undefined;
+
 /** Generates missing keys. Returns the certificates that are missing, do not match their key, or are due for renewal. */
 export async function ensureKeysAndListCertsToRequest(
   files: MachineFiles,
@@ -27,7 +30,7 @@ export async function ensureKeysAndListCertsToRequest(
 ): Promise<readonly MissingCertificate[]> {
   const missing: MissingCertificate[] = [];
   for (const profile of profiles) {
-    if (profile.neededUntil !== undefined && files.read(profile.neededUntil) !== undefined) continue;
+    if (!isStillNeeded(files, profile)) continue;
     const keyPem = await ensureKey(files, profile.path, profile.owner);
     const authority = files.read(authorityProfile(profile.authority, domain).path);
     if (!isCertificateUsable(files.read(`${profile.path}.crt`), keyPem, authority))

@@ -60,7 +60,11 @@ export function renewalTimeOf(certificatePem: string): number {
   return to - (to - from) / 3;
 }
 
-/** True if the certificate matches the key, is signed by the CA, and is not yet due for renewal. */
+/**
+ * True if the certificate matches the key, is signed by the CA, and is not yet due for renewal.
+ *
+ * @param authorityPem a bundle during a rotation, of which only the first CA counts: it is the one that signs
+ */
 export function isCertificateUsable(
   certificatePem: string | undefined,
   keyPem: string,

@@ -7,7 +7,10 @@ export interface Systemd {
   enable(units: readonly string[]): Promise<void>;
   /** Queues the start of the units and returns at once. */
   start(units: readonly string[]): Promise<void>;
-  restart(units: readonly string[]): Promise<void>;
+  /** Returns when the units have stopped. */
+  stop(units: readonly string[]): Promise<void>;
+  /** Queues the restart of the units. With `wait`, returns only when they have started again. */
+  restart(units: readonly string[], options?: { readonly wait: boolean }): Promise<void>;
   /** Schedules the join agent to run again after `afterMs`, then daily until it succeeds. Replaces any earlier timer. */
   joinAgain(afterMs: number): Promise<void>;
   /** The state of each unit, in the given order: `active`, `activating`, `failed`, … */
@@ -36,8 +39,11 @@ export const systemd: Systemd = {
   async start(units) {
     await run('systemctl', ['start', '--no-block', ...units]);
   },
-  async restart(units) {
-    await run('systemctl', ['restart', '--no-block', ...units]);
+  async stop(units) {
+    await run('systemctl', ['stop', ...units]);
+  },
+  async restart(units, options) {
+    await run('systemctl', ['restart', ...(options?.wait ? [] : ['--no-block']), ...units]);
   },
   async joinAgain(afterMs) {
     const due = new Date(Date.now() + Math.max(afterMs, MIN_DELAY_MS));

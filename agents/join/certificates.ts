@@ -1,11 +1,22 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { MachineCertificates } from '../../domain/machine-config.ts';
 import { authorityProfiles, SERVICE_ACCOUNT_KEY, SSH_HOST_FILES } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { readCertificates, type MissingCertificate } from '../host/certificates.ts';
+import { certificatesOfBundle } from '../../domain/pki/keyset.ts';
+import {
+  idsOfCertificatesNotYetIssued,
+  readCertificates,
+  uploadSigningRequests,
+  type MissingCertificate,
+} from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import { decryptForMachine } from '../host/open-sealed.ts';
 import { ensureKey, publicKeyPemOf, renewalTimeOf } from '../host/key-pairs.ts';
 import type { MachineStore } from '../host/store.ts';
+import type { JoinDependencies } from './machine.ts';
+
+/** The last rotation step that this machine has carried out. */
+export const ROTATION_STEP_PATH = '/etc/zonewright/pki/rotation-step';
 
 /**
  * Installs the key that signs service account tokens and publishes its public key. The key arrives encrypted with the
@@ -16,21 +27,55 @@ export async function ensureServiceAccountKey(
   store: MachineStore,
   sealedFor: CertificateProfile,
 ): Promise<void> {
-  const { id, path, owner } = SERVICE_ACCOUNT_KEY;
-  if (files.read(`${path}.key`) === undefined) {
-    const sealed = (await readCertificates(store))?.serviceAccountKey;
-    const decryptionKey = files.read(`${sealedFor.path}.key`) ?? '';
-    if (sealed)
-      files.write({
-        path: `${path}.key`,
-        text: decryptForMachine(sealed, id, decryptionKey),
-        mode: 0o600,
-        owner,
-      });
-  }
+  const { path, owner } = SERVICE_ACCOUNT_KEY;
+  const document = files.read(`${path}.key`) === undefined ? await readCertificates(store) : undefined;
+  if (document?.serviceAccountKey)
+    installServiceAccountKey(files, document, files.read(`${sealedFor.path}.key`) ?? '');
   const publicKey = publicKeyPemOf(await ensureKey(files, path, owner));
-  files.write({ path: `${path}.pub`, text: publicKey });
+  // During a rotation the file has a second key.
+  if (!files.read(`${path}.pub`)?.includes(publicKey)) files.write({ path: `${path}.pub`, text: publicKey });
   await store.put(store.keys.serviceAccountPublicKey, publicKey);
+}
+
+/** Writes the key that signs service account tokens, and the public keys that verify them. */
+export function installServiceAccountKey(
+  files: MachineFiles,
+  { serviceAccountKey, serviceAccountPublicKeys }: MachineCertificates,
+  decryptionKey: string,
+): void {
+  const { id, path, owner } = SERVICE_ACCOUNT_KEY;
+  if (serviceAccountKey === undefined)
+    throw new Error("Cannot find the service account key: expected it with the machine's certificates");
+  const key = decryptForMachine(serviceAccountKey, id, decryptionKey);
+  files.write({ path: `${path}.pub`, text: serviceAccountPublicKeys ?? publicKeyPemOf(key) });
+  files.write({ path: `${path}.key`, text: key, mode: 0o600, owner });
+}
+
+/** Resend the signing requests after this many polls without a response. */
+const POLLS_BEFORE_RESEND = 60;
+
+/** Uploads signing requests, and waits for a response that has a certificate for each. */
+export async function requestCertificates(
+  { report, pollMs }: Pick<JoinDependencies, 'report' | 'pollMs'>,
+  store: MachineStore,
+  missing: readonly MissingCertificate[],
+): Promise<MachineCertificates> {
+  await report.enter('requests');
+  await uploadSigningRequests(store, missing);
+  await report.enter('certificates');
+  for (let polls = 1; ; polls += 1) {
+    const document = await readCertificates(store);
+    const pending = idsOfCertificatesNotYetIssued(document, missing);
+    if (document && pending.length === 0) return document;
+    await report.detail(`waiting for certificates: ${pending.join(', ')}`);
+    // A request uploaded while others were being signed is older than the response, so the signer skips it.
+    if (document && polls % POLLS_BEFORE_RESEND === 0)
+      await uploadSigningRequests(
+        store,
+        missing.filter(({ profile }) => pending.includes(profile.id)),
+      );
+    await sleep(pollMs);
+  }
 }
 
 /** Returns when the first of the given certificates is due for renewal, in milliseconds since the epoch. */
@@ -54,7 +99,9 @@ export function installCertificates(
 ): CertificateRenewalOutcome {
   const authorities = authorityProfiles(domain).map(({ id, path }) => {
     const text = document.authorities[id];
-    return text !== undefined && files.write({ path, text });
+    // A bundle that shares a CA with the old one comes from a rotation, which restarts one machine at a time.
+    const isRotated = certificatesOfBundle(files.read(path) ?? '').some((pem) => text?.includes(pem));
+    return text !== undefined && files.write({ path, text }) && !isRotated;
   });
   const certificates = missing.map(({ profile }) =>
     files.write({

@@ -11,18 +11,12 @@ import { authorityProfile, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorit
 import { nodeName } from '../../domain/pki/facts.ts';
 import { externalHostsSetting } from '../../domain/machines/host-relay.ts';
 import { monitoringSetting } from '../../domain/machines/monitoring.ts';
-import { certificateProfiles } from '../../domain/machines/certificates.ts';
+import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { enabledAgents } from '../../domain/machines/agent.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderConfigFiles } from '../configs/index.ts';
-import {
-  ensureKeysAndListCertsToRequest,
-  writeRenewalMetrics,
-  uploadSigningRequests,
-  readCertificates,
-  idsOfCertificatesNotYetIssued,
-} from '../host/certificates.ts';
+import { ensureKeysAndListCertsToRequest, writeRenewalMetrics } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { MachineMetadata } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
@@ -32,6 +26,8 @@ import {
   nextCertificateRenewalAt,
   ensureServiceAccountKey,
   installCertificates,
+  requestCertificates,
+  ROTATION_STEP_PATH,
 } from './certificates.ts';
 import type { JoinDependencies } from './machine.ts';
 import { mountDisks } from './disks.ts';
@@ -50,11 +46,17 @@ import {
   systemdUnitsOf,
 } from './units.ts';
 
+export interface JoinedMachine {
+  readonly config: MachineConfig;
+  readonly store: MachineStore;
+  readonly profiles: readonly CertificateProfile[];
+}
+
 /**
  * Joins a booted machine to its zone. Runs at every boot and keeps existing state, so a rebooted machine rejoins by
  * itself and an interrupted join resumes.
  */
-export async function joinZone(machine: JoinDependencies): Promise<void> {
+export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine> {
   const { files, report } = machine;
   const config = parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? 'null');
   const early = UNITS_STARTED_BEFORE_CERTIFICATES[config.role];
@@ -62,7 +64,7 @@ export async function joinZone(machine: JoinDependencies): Promise<void> {
   await report.enter('metadata');
   const facts = await machine.readFacts(config);
   const store = await machine.openStore(config);
-  await report.openTo(store, softwareOf(config));
+  await report.openTo(store, softwareOf(config, files.read(ROTATION_STEP_PATH)));
   await report.enter('hostname');
   setHostname(files, config, facts);
   await assertApiServerCanEncrypt(machine, config);
@@ -91,13 +93,15 @@ export async function joinZone(machine: JoinDependencies): Promise<void> {
   await report.enter('ready');
   await machine.systemd.joinAgain(Math.max(0, nextCertificateRenewalAt(files, profiles) - Date.now()));
   if (encryption) await switchToEncryptedWrites(machine, store, encryption);
+  return { config, store, profiles };
 }
 
-function softwareOf(config: MachineConfig): MachineSoftware {
+function softwareOf(config: MachineConfig, rotationStep: string | undefined): MachineSoftware {
   return {
     release: ZONEWRIGHT_VERSION,
     agents: ['join', ...enabledAgents(config, AGENTS).map(([name]) => name)],
     ...(config.role === 'border' && { activities: activitiesServedByBorder(ZONEWRIGHT_VERSION) }),
+    ...(rotationStep !== undefined && { rotationStep }),
   };
 }
 
@@ -113,34 +117,22 @@ const profilesOf = (config: MachineConfig, facts: MachineMetadata) =>
     ...externalHostsSetting(config),
   });
 
-/** Resend the signing requests after this many polls without a response. */
-const POLLS_BEFORE_RESEND = 60;
-
 async function obtainCertificates(
-  { files, report, pollMs }: JoinDependencies,
+  machine: JoinDependencies,
   config: MachineConfig,
   facts: MachineMetadata,
   store: MachineStore,
 ): Promise<CertificateRenewalOutcome> {
+  const { files, report } = machine;
   await report.enter('keys');
   const missing = await ensureKeysAndListCertsToRequest(files, config.domain, profilesOf(config, facts));
   if (missing.length === 0) return 'nothing';
-  await report.enter('requests');
-  await uploadSigningRequests(store, missing);
-  await report.enter('certificates');
-  for (let polls = 1; ; polls += 1) {
-    const document = await readCertificates(store);
-    const pending = idsOfCertificatesNotYetIssued(document, missing);
-    if (document && pending.length === 0) return installCertificates(files, config.domain, document, missing);
-    await report.detail(`waiting for certificates: ${pending.join(', ')}`);
-    // A request uploaded while others were being signed is older than the response, so the signer skips it.
-    if (document && polls % POLLS_BEFORE_RESEND === 0)
-      await uploadSigningRequests(
-        store,
-        missing.filter(({ profile }) => pending.includes(profile.id)),
-      );
-    await sleep(pollMs);
-  }
+  return installCertificates(
+    files,
+    config.domain,
+    await requestCertificates(machine, store, missing),
+    missing,
+  );
 }
 
 const HOSTS_MARK = '# zonewright';

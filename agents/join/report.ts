@@ -21,6 +21,7 @@ export class JoinReport {
   #store: MachineStore | undefined;
   #detail: string | undefined;
   #software: MachineSoftware | undefined;
+  #hasFailed = false;
 
   /** @param files where to keep the log between runs (default: the log covers only this run) */
   constructor(bootId: string, files?: MachineFiles) {
@@ -61,6 +62,11 @@ export class JoinReport {
     if (frames) console.error(frames.join('\n'));
   }
 
+  /** Uploads the report again if the last upload failed. A rotation waits for it. */
+  async retryUpload(): Promise<void> {
+    if (this.#hasFailed) await this.#send();
+  }
+
   #log(text: string): void {
     const at = new Date().toISOString();
     this.#lines = [...this.#lines, ...text.split('\n').map((line) => `${at} ${line}`)].slice(-MAX_LOG_LINES);
@@ -90,7 +96,9 @@ export class JoinReport {
     try {
       await this.#store.put(this.#store.keys.phase, `${JSON.stringify({ format: 1, ...report })}\n`);
       await this.#store.put(this.#store.keys.log, this.#text());
+      this.#hasFailed = false;
     } catch (error) {
+      this.#hasFailed = true;
       console.error('cannot upload the join report:', describeError(error));
     }
   }

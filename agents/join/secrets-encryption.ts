@@ -1,6 +1,10 @@
 /** Writes a director's EncryptionConfiguration. The API server rereads the file every minute. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encryptedForMachineSchema, type MachineConfig } from '../../domain/machine-config.ts';
+import {
+  encryptedForMachineSchema,
+  type MachineCertificates,
+  type MachineConfig,
+} from '../../domain/machine-config.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import {
   API_SERVER_ENCRYPTION_FLAGS,
@@ -47,9 +51,28 @@ export async function ensureEncryptionConfiguration(
 ): Promise<DirectorEncryption> {
   if (!cluster.encryptSecrets) return install(files, { keys: [], write: 'plain' });
   const text = files.read(STATE_PATH) ?? (await downloadKeys(files, store, sealedFor));
-  const settings = parseStoredJsonText(directorEncryptionSchema, text, STATE_PATH);
-  const isSwitched = settings.write === 'encrypted' || (await mayWriteEncrypted(store));
-  return install(files, { ...settings, write: isSwitched ? 'encrypted' : 'plain' });
+  const { keys, retired = [], write } = parseStoredJsonText(directorEncryptionSchema, text, STATE_PATH);
+  const isSwitched = write === 'encrypted' || (await mayWriteEncrypted(store));
+  return install(files, {
+    // A backup from before a rotation holds Secrets under a retired key.
+    keys: cluster.etcd.restore ? [...keys, ...retired] : keys,
+    write: isSwitched ? 'encrypted' : 'plain',
+  });
+}
+
+/** Replaces the director's keys with those that came with a rotation order. */
+export function installRotatedSecretsKeys(
+  files: MachineFiles,
+  { secretsKeys }: MachineCertificates,
+  decryptionKey: string,
+): void {
+  if (secretsKeys === undefined)
+    throw new Error(
+      "Cannot find the keys that encrypt Secrets: expected them with the machine's certificates",
+    );
+  const text = decryptForMachine(secretsKeys, SECRETS_ENCRYPTION_KEY.id, decryptionKey);
+  const { keys, write } = parseStoredJsonText(directorEncryptionSchema, text, 'the rotated encryption keys');
+  install(files, { keys, write });
 }
 
 /** If the director has a key but does not write with it yet, waits until all directors have it, and then switches. */

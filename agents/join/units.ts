@@ -41,6 +41,44 @@ export function unitsToRestartOnRenewal(
   return [...servers, ...agentUnits];
 }
 
+/** The units that use a key without being an agent with a certificate from it. */
+const UNITS_USING: Readonly<Record<string, readonly string[]>> = {
+  'kubernetes-ca': [
+    'kube-apiserver.service',
+    'kube-controller-manager.service',
+    'kube-scheduler.service',
+    'kubelet.service',
+    'kube-proxy.service',
+    'zonewright-api-proxy.service',
+  ],
+  'etcd-ca': ['etcd.service', 'kube-apiserver.service'],
+  'front-proxy-ca': ['kube-apiserver.service'],
+  'discovery-ca': ['etcd-discovery.service', 'zonewright-credentials.service'],
+  // These two agents copy the CA for the routers and services when they start.
+  'services-ca': ['zonewright-credentials.service', 'zonewright-https.service'],
+  // A restarted kubelet requests new tokens for its pods.
+  'service-account': ['kube-apiserver.service', 'kube-controller-manager.service', 'kubelet.service'],
+  'secrets-encryption': ['kube-apiserver.service'],
+};
+
+/** The units that restart in a phase of a rotation. Routers and containerd never do, so services keep running. */
+export function unitsToRestartOnRotation(
+  config: Pick<MachineConfig, 'role'>,
+  targets: readonly string[],
+  agents: Agents = AGENTS,
+): readonly string[] {
+  const isRotated = (target: string): boolean =>
+    targets.includes(target) || (targets.includes('machine-keys') && target.endsWith('-ca'));
+  const machine = { instanceId: '', role: config.role };
+  const withCertificates = enabledAgents(config, agents).flatMap(([name, agent]) =>
+    Object.values(agent.certificates ?? {}).some((of) => isRotated(`${of(machine).authority}-ca`))
+      ? [unitName(name, agent)]
+      : [],
+  );
+  const others = Object.entries(UNITS_USING).flatMap(([target, units]) => (isRotated(target) ? units : []));
+  return systemdUnitsOf(config, agents).filter((unit) => [...withCertificates, ...others].includes(unit));
+}
+
 /** Local health endpoints that must return 200 before the machine reports that it is ready. */
 export function healthCheckUrlsOf({ role }: Pick<MachineConfig, 'role'>): readonly string[] {
   switch (role) {

@@ -28,7 +28,7 @@ import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domai
 type Finding = CertificateValidity | string;
 
 /** Number of concurrent S3 reads. It stays below the S3 client's limit of 50 connections. */
-const CONCURRENCY = 40;
+export const CONCURRENCY = 40;
 const PROXY_TIMEOUT_MS = 1_500;
 
 /** Reads when a zone's certificates expire. Never rejects: unreadable certificates are listed in `unchecked`. */
@@ -115,7 +115,7 @@ function validityOf(kind: CertificateKind, name: string, pem: string): Certifica
  * Reads the validity period of the zone proxy's certificate. Tries the proxy's listen address first, because its
  * advertised address might be reachable only from borders.
  */
-async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Finding[]> {
+export async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Finding[]> {
   if (zoneProxy === undefined) return [];
   const { listen, address } = zoneProxy;
   let reason = '';

@@ -43,7 +43,10 @@ export function earliestExpiryPerKind(all: readonly CertificateValidity[], now: 
  * Computes a certificate's expiry state. It is `expiring` with a sixth of its lifetime left: renewal was due at a
  * third.
  */
-function expiryOf({ kind, name, notBefore, notAfter }: CertificateValidity, now: number): CertificateExpiry {
+export function expiryOf(
+  { kind, name, notBefore, notAfter }: CertificateValidity,
+  now: number,
+): CertificateExpiry {
   const warnAt = notAfter - Math.min((notAfter - notBefore) / 6, LONGEST_WARNING_MS);
   return {
     kind,
@@ -56,7 +59,7 @@ function expiryOf({ kind, name, notBefore, notAfter }: CertificateValidity, now:
 
 const REMEDIES: Readonly<Record<CertificateKind, string>> = {
   machine: 'check that the "pki" Temporal worker runs, then reboot or replace the machine',
-  ca: 'CAs are not renewed, so move to a new zone',
+  ca: 'replace it with "zonewright pki rotate"',
   'zone-proxy': 'replace the files "zoneProxy.certFile" and "zoneProxy.keyFile"',
 };
 

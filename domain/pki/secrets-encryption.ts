@@ -52,9 +52,14 @@ export function renderEncryptionConfiguration(
   return `${JSON.stringify(configuration, null, 2)}\n`;
 }
 
-/** What a director receives, encrypted for it. `keys` is a list so that a second key can be added to rotate the first. */
+const keysSchema = z.array(z.object({ name: z.string(), secret: z.base64() }));
+
+/** What a director receives, encrypted for it. */
 export const directorEncryptionSchema = z.object({
-  keys: z.array(z.object({ name: z.string(), secret: z.base64() })),
+  /** The first key encrypts. During a rotation there is a second. */
+  keys: keysSchema,
+  /** The keys of earlier rotations. Only a director that restores a backup uses them. */
+  retired: keysSchema.optional(),
   write: z.enum(['plain', 'encrypted']),
 });
 export type DirectorEncryption = z.output<typeof directorEncryptionSchema>;

@@ -3,8 +3,9 @@ import { experimental, type ServerCredentials } from '@grpc/grpc-js';
 import { X509Certificate } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
 import { OPERATORS_GROUP } from '../../domain/machines/zone-worker.ts';
+import { certificatesOfBundle } from '../../domain/pki/keyset.ts';
 
-/** Each zone's Kubernetes CA certificate as PEM, keyed by zone name. */
+/** Each zone's Kubernetes CA certificate as PEM, keyed by zone name. During a rotation it is a bundle of two. */
 export type ZoneCaCertificates = ReadonlyMap<string, string>;
 
 export interface ServerIdentity {
@@ -20,8 +21,8 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
   #identity: ServerIdentity;
   readonly #identityListeners = new Set<experimental.IdentityCertificateUpdateListener>();
   readonly #listeners = new Set<experimental.CaCertificateUpdateListener>();
-  /** Zone names, keyed by the subject of the zone's CA certificate. */
-  #zones: ReadonlyMap<string, string> = new Map();
+  /** The trusted CAs, keyed by subject. The old and the new CA of a rotation share theirs. */
+  #zones: ReadonlyMap<string, readonly { readonly zone: string; readonly ca: X509Certificate }[]> = new Map();
   #known: experimental.CaCertificateUpdate | null = null;
 
   constructor(identity: ServerIdentity) {
@@ -38,9 +39,13 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
    * nothing, is trusted instead: with an empty trust store, gRPC would not even present the server certificate.
    */
   admit(authorities: ZoneCaCertificates): void {
-    const own = [...authorities].filter(([zone, pem]) => isCaOfZone(zone, new X509Certificate(pem)));
-    this.#zones = new Map(own.map(([zone, pem]) => [new X509Certificate(pem).subject, zone]));
-    const text = own.map(([, pem]) => pem.trim()).join('\n') || this.#identity.certificate.toString();
+    const own = [...authorities]
+      .flatMap(([zone, bundle]) =>
+        certificatesOfBundle(bundle).map((pem) => ({ zone, pem, ca: new X509Certificate(pem) })),
+      )
+      .filter(({ zone, ca }) => isCaOfZone(zone, ca));
+    this.#zones = Map.groupBy(own, ({ ca }) => ca.subject);
+    const text = own.map(({ pem }) => pem).join('\n') || this.#identity.certificate.toString();
     if (text === this.#known?.caCertificate.toString()) return;
     this.#known = { caCertificate: Buffer.from(text) };
     for (const listener of this.#listeners) listener(this.#known);
@@ -55,7 +60,9 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
   /** Returns the zone that a border's TLS-verified client certificate belongs to; `undefined` for other certificates. */
   zoneOf(certificate: PeerCertificate | undefined): string | undefined {
     if (certificate === undefined || certificate.subject.O !== OPERATORS_GROUP) return undefined;
-    return this.#zones.get(new X509Certificate(certificate.raw).issuer);
+    const client = new X509Certificate(certificate.raw);
+    // The signature is checked for each call, because a connection can outlive the trust in its CA.
+    return this.#zones.get(client.issuer)?.find(({ ca }) => client.verify(ca.publicKey))?.zone;
   }
 
   addCaCertificateListener(listener: experimental.CaCertificateUpdateListener): void {

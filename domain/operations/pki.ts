@@ -1,0 +1,22 @@
+import { z } from 'zod';
+import { ROTATION_PHASES, ROTATION_TARGETS } from '../pki/rotation-names.ts';
+import { zoneOperationInput, type OperationDefinition } from './definition.ts';
+
+export const pkiOperations = {
+  RotateKeys: {
+    summary: "Replace a zone's machine keys, CAs, service account key or encryption key, in phases",
+    conflicts: 'zone',
+    again: 'refused',
+    startedBy: ['person'],
+    approval: true,
+    onFailure: 'keep',
+    input: zoneOperationInput.extend({
+      /** What to replace. Empty to resume the rotation that is under way. */
+      targets: z.array(z.enum([...ROTATION_TARGETS, 'all'])),
+      /** The last phase to run. Default: all that remain. */
+      until: z.enum(ROTATION_PHASES).optional(),
+      /** Restart the pods that know only the old Kubernetes CA, before the API servers stop using it. */
+      restartPods: z.boolean().default(true),
+    }),
+  },
+} as const satisfies Record<string, OperationDefinition>;
