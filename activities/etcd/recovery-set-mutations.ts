@@ -12,6 +12,7 @@ import {
   type RecoverySet,
 } from '../../domain/backups/recovery-set.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { membersOf } from '../../domain/pki/keyset.ts';
 import { authority } from '../../domain/resources/authority.ts';
 import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';
 import { OAUTH2_REGISTRATIONS_PREFIX } from '../../domain/services/spec/oauth2.ts';
@@ -65,9 +66,8 @@ interface WantedDocument {
   readonly kmsCiphertextsIn?: (text: string, what: string) => string[];
 }
 
-const ciphertextsInKeyPair = (text: string, what: string): string[] => [
-  parseStoredJsonText(sealedKeySchema, text, what).key.dataKey,
-];
+const ciphertextsInKeyPair = (text: string, what: string): string[] =>
+  membersOf(parseStoredJsonText(sealedKeySchema, text, what)).map(({ key }) => key.dataKey);
 const ciphertextsInSealedText = (text: string, what: string): string[] => [
   parseStoredJsonText(kmsEncryptedTextSchema, text, what).dataKey,
 ];

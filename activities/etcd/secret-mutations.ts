@@ -15,7 +15,6 @@ import { asActivity } from '../runtime/failures.ts';
 const SECRETS_PREFIX = '/registry/secrets/';
 /** The first key after all keys that start with the prefix. */
 const SECRETS_END = '/registry/secrets0';
-const ENCRYPTED_PREFIX = Buffer.from('k8s:enc:');
 /** Secrets per read from etcd. Each can have 1.5 MiB, and a response is limited to 64 MiB. */
 const PAGE_SIZE = 40;
 const CONCURRENT_WRITES = 8;
@@ -29,11 +28,16 @@ export interface RewrittenSecrets {
   readonly next?: string;
 }
 
+interface RequiredKey {
+  /** The name of the key that Secrets must be encrypted with. Default: any key. */
+  readonly key?: string | undefined;
+}
+
 export const secretMutations = (kubernetes: KubernetesAccess, etcd: EtcdAccess, batchMs = BATCH_MS) => ({
   /** Waits until a Secret that is written through one director's API server is stored encrypted. */
   'secrets.probe': asActivity(
     'check that the API server encrypts Secrets',
-    async ({ address }: { readonly address: string }) => {
+    async ({ address, key }: RequiredKey & { readonly address: string }) => {
       const server = new URL(kubernetes.server);
       server.hostname = address;
       const { core } = connectKubernetes(
@@ -46,20 +50,20 @@ export const secretMutations = (kubernetes: KubernetesAccess, etcd: EtcdAccess, 
         readStored(client, `${PROBE.namespace}/${PROBE.name}`),
       );
       await undefinedIf404(core.deleteNamespacedSecret(PROBE));
-      if (stored === null || !isEncrypted(stored))
+      if (stored === null || !isEncrypted(stored, key))
         throw new NotYet(`waiting for the API server at ${address} to load its encryption key`, 3_000);
     },
   ),
 
-  /** Rewrites the Secrets that etcd holds unencrypted, starting at `from`, and checks each in etcd afterwards. */
+  /** Rewrites the Secrets that etcd holds unencrypted or under another key, starting at `from`, and checks each in etcd afterwards. */
   'secrets.rewrite': asActivity(
     'encrypt the stored Secrets',
-    async ({ from = '' }: { readonly from?: string }): Promise<RewrittenSecrets> => {
+    async ({ from = '', key }: RequiredKey & { readonly from?: string }): Promise<RewrittenSecrets> => {
       const deadline = Date.now() + batchMs;
       let rewritten = 0;
       for (let start = from; ;) {
-        const { plain, next } = await withEtcdVoters(etcd, (client) => readPage(client, start));
-        if (plain.length > 0) await rewriteSecrets(kubernetes, etcd, plain);
+        const { plain, next } = await withEtcdVoters(etcd, (client) => readPage(client, start, key));
+        if (plain.length > 0) await rewriteSecrets(kubernetes, etcd, plain, key);
         rewritten += plain.length;
         if (next === undefined) return { rewritten };
         if (Date.now() >= deadline) return { rewritten, next };
@@ -69,14 +73,20 @@ export const secretMutations = (kubernetes: KubernetesAccess, etcd: EtcdAccess, 
   ),
 });
 
-const isEncrypted = (value: Buffer): boolean =>
-  value.subarray(0, ENCRYPTED_PREFIX.length).equals(ENCRYPTED_PREFIX);
+function isEncrypted(value: Buffer, keyName: string | undefined): boolean {
+  const prefix = Buffer.from(keyName === undefined ? 'k8s:enc:' : `k8s:enc:secretbox:v1:${keyName}:`);
+  return value.subarray(0, prefix.length).equals(prefix);
+}
 
 const readStored = (client: Etcd3, secret: string): Promise<Buffer | null> =>
   client.get(SECRETS_PREFIX + secret).buffer();
 
 /** Returns the unencrypted Secrets of one page, and the first Secret of the next page, each as `namespace/name`. */
-async function readPage(client: Etcd3, from: string): Promise<{ plain: string[]; next: string | undefined }> {
+async function readPage(
+  client: Etcd3,
+  from: string,
+  keyName: string | undefined,
+): Promise<{ plain: string[]; next: string | undefined }> {
   const { kvs } = await client.kv.range({
     key: Buffer.from(SECRETS_PREFIX + from),
     range_end: Buffer.from(SECRETS_END),
@@ -84,7 +94,9 @@ async function readPage(client: Etcd3, from: string): Promise<{ plain: string[];
   });
   const secrets = kvs.map(({ key, value }) => ({ name: key.toString().slice(SECRETS_PREFIX.length), value }));
   return {
-    plain: secrets.slice(0, PAGE_SIZE).flatMap(({ name, value }) => (isEncrypted(value) ? [] : [name])),
+    plain: secrets
+      .slice(0, PAGE_SIZE)
+      .flatMap(({ name, value }) => (isEncrypted(value, keyName) ? [] : [name])),
     next: secrets[PAGE_SIZE]?.name,
   };
 }
@@ -94,6 +106,7 @@ async function rewriteSecrets(
   kubernetes: KubernetesAccess,
   etcd: EtcdAccess,
   secrets: readonly string[],
+  keyName: string | undefined,
 ): Promise<void> {
   const { core } = connectKubernetes(kubernetes, Context.current().cancellationSignal);
   const refusals = new Map<string, string>();
@@ -109,7 +122,7 @@ async function rewriteSecrets(
   await withEtcdVoters(etcd, async (client) => {
     for (const secret of secrets) {
       const stored = await readStored(client, secret);
-      if (stored === null || isEncrypted(stored)) continue;
+      if (stored === null || isEncrypted(stored, keyName)) continue;
       const why = refusals.get(secret) ?? 'an API server stored it unencrypted again';
       throw new ZonewrightError('GateFailed', `Cannot encrypt Secret "${secret}": ${why}`);
     }

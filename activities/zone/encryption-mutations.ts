@@ -1,6 +1,8 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { directorEncryptionKeys } from '../../domain/pki/secrets-encryption.ts';
+import { publicKeysetSchema } from '../../domain/pki/keyset.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import { directorEncryptionKeys, SECRETS_ENCRYPTION_KEY } from '../../domain/pki/secrets-encryption.ts';
 import {
   directorsWithCertificates,
   directorsWithoutSecretsKey,
@@ -10,12 +12,15 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
-import { putObject } from '../cloud/store/objects.ts';
+import { putObject, readObject } from '../cloud/store/objects.ts';
+import { caObjectNames } from '../pki/authority-store.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface DirectorAddress {
   readonly machine: string;
   readonly address: string;
+  /** The name of the key that the director must write with. Absent if the zone has only ever used one. */
+  readonly key?: string;
 }
 
 export const encryptionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
@@ -44,7 +49,22 @@ export const encryptionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
         const key = directorEncryptionKeys(folder).writeEncrypted;
         await putObject(s3, { bucket, key }, '{}', undefined, { signal });
       }
-      return directors.map(({ machine, plan }) => ({ machine, address: String(plan.facts['privateIp']) }));
+      const key = directors[0] && (await activeKeyName(s3, directors[0].plan, signal));
+      return directors.map(({ machine, plan }) => ({
+        machine,
+        address: String(plan.facts['privateIp']),
+        ...(key !== undefined && { key }),
+      }));
     },
   ),
 });
+
+async function activeKeyName(
+  s3: WorkerAwsClients['s3'],
+  { bucket, authorities: prefix }: { readonly bucket: string; readonly authorities: string },
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const name = caObjectNames({ bucket, prefix, profile: SECRETS_ENCRYPTION_KEY.id }).sealedKey;
+  const object = await readObject(s3, name, signal);
+  return object && parseStoredJsonText(publicKeysetSchema, object.text, name.key).name;
+}

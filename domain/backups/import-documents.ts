@@ -36,13 +36,16 @@ export function ownerTagsOfDocument({ made }: ZoneManifest, key: string): Record
 }
 
 const envelope = z.object({ dataKey: z.string(), ciphertext: z.string() });
+const keyset = z
+  .object({ key: envelope, others: z.array(z.object({ key: envelope })).default([]) })
+  .transform(({ key, others }) => [key, ...others.map((other) => other.key)]);
 const sealedDocument = z.union([
   z
     .object({ values: z.array(z.object({ version: z.string(), sealed: z.string() })) })
     .transform(({ values }) => values.map(({ version, sealed }) => [version, sealed] as const)),
   z
-    .union([envelope, z.object({ key: envelope }).transform(({ key }) => key)])
-    .transform(({ ciphertext, dataKey }) => [[ciphertext, dataKey] as const]),
+    .union([envelope.transform((one) => [one]), keyset])
+    .transform((all) => all.map(({ ciphertext, dataKey }) => [ciphertext, dataKey] as const)),
 ]);
 
 /**

@@ -9,6 +9,7 @@ import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
+import { catchUpWithRotation } from './restore-keys.ts';
 
 interface Restored {
   /** The new director. */
@@ -21,9 +22,10 @@ interface Restored {
 export async function verifyRestoredZone(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
-  { machine, snapshot, hash }: RestorePlan,
+  plan: RestorePlan,
   { instanceId, mark, seed }: Restored,
 ) {
+  const { machine, snapshot, hash } = plan;
   const restored = {
     ...(snapshot.nonce === undefined ? {} : { nonce: snapshot.nonce }),
     servers: [machine.privateIp],
@@ -44,6 +46,7 @@ export async function verifyRestoredZone(
     { what: 'controller-manager and scheduler', zone },
   );
   await reconcileWorkers(operation, { zone, bucket });
+  await catchUpWithRotation(operation, plan);
   const probe = { name: `restore-${hash.slice(0, 8)}` };
   await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone });
   await operation.mutate['pod.remove'](probe, 'deleting the test pod', zone);

@@ -36,18 +36,19 @@ export async function startEncryptingSecrets(
   });
 }
 
-/** Steps 3 and 4, with which a restore also ends. The operation must hold the manifest. */
+/** Steps 3 and 4, which a restore and a key rotation also run. The operation must hold the manifest. */
 export async function finishEncryptingSecrets(operation: Operation, place: ZoneInStore): Promise<void> {
   const { bucket, zone } = place;
   const directors = await operation.passCommitPoint('the directors encrypt new Secrets', () =>
     operation.mutate['secrets.switch']({ bucket, zone }, 'telling the directors to encrypt Secrets'),
   );
+  const key = directors[0]?.key;
   for (const { machine, address } of directors)
     await operation.waitFor['secrets.probe'](
-      { address },
+      { address, key },
       { what: `the API server of ${machine} to encrypt Secrets`, giveUpMs: 10 * MINUTE, zone },
     );
-  await encryptStoredSecrets(operation, zone);
+  await encryptStoredSecrets(operation, zone, key);
   await createManifestEditor(operation, place).recordSecretsEncryption('finished');
 }
 
@@ -55,12 +56,17 @@ export async function finishEncryptingSecrets(operation: Operation, place: ZoneI
 const MAX_PASSES = 3;
 
 /** Step 4, after which a snapshot contains no unencrypted Secret. Every API server must write encrypted Secrets. */
-async function encryptStoredSecrets(operation: Operation, zone: string): Promise<void> {
+async function encryptStoredSecrets(
+  operation: Operation,
+  zone: string,
+  key: string | undefined,
+): Promise<void> {
   const summary = 'encrypting the stored Secrets';
   await operation.asStep(
     'secrets',
     async () => {
-      for (let pass = 0; pass < MAX_PASSES; pass++) if ((await rewriteSecrets(operation, zone)) === 0) return;
+      for (let pass = 0; pass < MAX_PASSES; pass++)
+        if ((await rewriteSecrets(operation, zone, key)) === 0) return;
       throw ApplicationFailure.nonRetryable(
         `Cannot encrypt the Secrets of zone "${zone}": unencrypted ones keep appearing in etcd`,
         'GateFailed',
@@ -71,13 +77,13 @@ async function encryptStoredSecrets(operation: Operation, zone: string): Promise
   await defragmentEtcd(operation, zone, 'kubernetes', { force: true, compact: true });
 }
 
-/** Rewrites every unencrypted Secret, and returns how many there were. */
-async function rewriteSecrets(operation: Operation, zone: string): Promise<number> {
+/** Rewrites every Secret that is unencrypted or has another key than `key`, and returns how many there were. */
+async function rewriteSecrets(operation: Operation, zone: string, key: string | undefined): Promise<number> {
   let total = 0;
   let from: string | undefined = '';
   while (from !== undefined) {
     const { rewritten, next }: RewrittenSecrets = await operation.waitFor['secrets.rewrite'](
-      { from },
+      { from, key },
       { what: 'the stored Secrets to be encrypted', attemptMs: 5 * MINUTE, giveUpMs: 15 * MINUTE, zone },
     );
     total += rewritten;

@@ -18,6 +18,8 @@ import {
   type ZoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
+import { targetsRotatedSince } from '../../pki/rotation.ts';
+import type { RotationTarget } from '../../pki/rotation-names.ts';
 import { machinesInRole, type ControlPlaneState } from '../state/control-plane.ts';
 import { networkInterfaceStep } from '../steps/slot-steps.ts';
 import { assertSnapshotFits } from './restore-checks.ts';
@@ -44,6 +46,8 @@ export interface RestorePlan {
   readonly recovery?: RecoveryPlan;
   /** Set if the backup may hold unencrypted Secrets, which the restore then encrypts. */
   readonly encryptsSecrets?: true;
+  /** The keys that were rotated after the backup. Absent if there are none. */
+  readonly rotatedKeys?: readonly RotationTarget[];
   readonly machine: MachinePlan;
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
@@ -109,6 +113,7 @@ export function planRestore(
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
   const uses = requireExistingResources(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
   const { key, versionId, sha256, bytes, nonce, lastRevision } = snapshot;
+  const rotatedKeys = targetsRotatedSince(manifest.rotatedAt, backup.startedAt);
   const plan = {
     zone,
     environment,
@@ -116,6 +121,7 @@ export function planRestore(
     backup: backup.backup,
     ...directors,
     ...(restoreEncryptsSecrets(manifest) && { encryptsSecrets: true as const }),
+    ...(rotatedKeys.length > 0 && { rotatedKeys }),
     steps,
     uses,
     zoneCreatedAt: about.createdAt,
