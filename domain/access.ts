@@ -122,6 +122,8 @@ export interface UserAccessCertificates {
   /** The SSH user certificate, and the CA that verifies host keys, each as one line in OpenSSH format. */
   readonly sshCertificate: string;
   readonly sshAuthority: string;
+  /** A second CA that verifies host keys, while that CA is rotated. */
+  readonly otherSshAuthority?: string;
 }
 
 /** The audit record of access certificates issued to a user. It is written before the user receives them. */

@@ -4,6 +4,7 @@ import type { Agents, AgentSettings } from './machines/agent.ts';
 import { apiServerSignInSchema } from './machines/api-server.ts';
 import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { MACHINE_ROLES } from './pki/facts.ts';
+import { rotationOrderSchema } from './pki/rotation.ts';
 import { parseStoredDocument, parseStoredJsonText } from './store/formats.ts';
 
 /** Where user data puts the machine's configuration. */
@@ -177,6 +178,12 @@ export const machineCertificatesSchema = z.strictObject({
   ssh: z.strictObject({ certificate: z.string(), people: z.string() }).optional(),
   /** For directors: the private key that signs service account tokens. */
   serviceAccountKey: encryptedForMachineSchema.optional(),
+  /** For directors, while that key is rotated: the public keys that verify tokens, as concatenated PEM. */
+  serviceAccountPublicKeys: z.string().optional(),
+  /** The last order that a rotation gave the machine. A zone with agents before 0.3.0 cannot rotate. */
+  rotation: rotationOrderSchema.optional(),
+  /** For directors, if that order rotates them: the keys that encrypt Secrets. */
+  secretsKeys: encryptedForMachineSchema.optional(),
 });
 export type MachineCertificates = z.infer<typeof machineCertificatesSchema>;
 
@@ -201,10 +208,12 @@ export const machineSoftwareSchema = z.object({
   agents: z.array(z.string()),
   /** On a border: the activities that its Temporal worker serves. */
   activities: z.array(z.string()).optional(),
+  /** The last rotation step whose keys the machine has loaded. */
+  rotationStep: z.string().optional(),
 });
 export type MachineSoftware = z.infer<typeof machineSoftwareSchema>;
 
-/** A joining machine's progress, in `phase.json`. The machine writes it itself, so it is used only for diagnostics. */
+/** A joining machine's progress, in `phase.json`. The machine writes it itself, so it grants the machine nothing. */
 export const joinPhaseReportSchema = z.object({
   phase: z.enum(JOIN_PHASES),
   since: z.iso.datetime(),

@@ -6,11 +6,13 @@ import {
   newManifest,
   withManifestEntry,
   withMigrationResult,
+  withRotationProgress,
   withStepDependencies,
   withoutManifestEntries,
   withZoneState,
   type ManifestEntry,
   type MigrationResult,
+  type RotationProgress,
   type ZoneManifest,
   type ZoneState,
 } from '../../domain/zone/state/manifest.ts';
@@ -131,6 +133,11 @@ export const manifestMutations = (
       'write the manifest',
       ({ secretsEncryption, ...input }: ManifestChange & Pick<ZoneManifest, 'secretsEncryption'>) =>
         change(input, (manifest) => ({ ...manifest, secretsEncryption, updatedAt: input.at })),
+    ),
+
+    /** Records the progress of a key rotation. */
+    'manifest.rotation': asActivity('write the manifest', (input: ManifestChange & RotationProgress) =>
+      change(input, (manifest) => withRotationProgress(manifest, input)),
     ),
 
     /** Adds or updates resource entries, and optionally sets the zone's state. */

@@ -62,7 +62,8 @@ export async function withSsh<T>(
     const write = (file: string, text: string) => writeFileSync(join(folder, file), text, { mode: 0o600 });
     write('key', entry.privateKey);
     write('key-cert.pub', `${entry.sshCertificate}\n`);
-    write('known_hosts', `@cert-authority * ${entry.sshAuthority}\n`);
+    const hostCas = [entry.sshAuthority, entry.otherSshAuthority ?? []].flat();
+    write('known_hosts', hostCas.map((ca) => `@cert-authority * ${ca}\n`).join(''));
     write('config', configOf(folder, machines, border.machine));
     return await body({ manifest, entry, machine, folder, sshArgs: ['-F', join(folder, 'config')] });
   } finally {

@@ -191,6 +191,16 @@ const dns = z
   .prefault({})
   .meta({ description: 'DNS settings.' });
 
+const certificates = z
+  .strictObject({
+    lifetimeMinutes: wholeNumber(10, 525_600).meta({
+      description:
+        'Lifetime of machine certificates, in minutes. Machines renew them after two thirds of it, so the "pki" Temporal worker may be down for less than a third.',
+    }),
+  })
+  .optional()
+  .meta({ description: 'Machine certificates. Default: a lifetime of 365 days.' });
+
 const fields = z.strictObject({
   environment,
   zone: zoneNumber.meta({
@@ -217,6 +227,7 @@ const fields = z.strictObject({
   hosts: externalHostsSectionSchema,
   selfReplace: autoReplaceSettingsSchema,
   backups: backupsSchema,
+  certificates,
   dns,
   https: httpsSchema,
   signIn: signInSchema,

@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
 import { GENESIS_DIRECTOR } from '../../hosts.ts';
+import { rotatedAtSchema, rotationSchema, type Rotation } from '../../pki/rotation.ts';
+import { storedKeyOf } from '../../pki/rotation-names.ts';
 import { dependenciesOf } from '../../plan.ts';
 import { kinds, KINDS_HANDLED_ON_BORDER, type Kind } from '../../resources/index.ts';
 import { ownerSchema } from '../../resources/resource.ts';
@@ -75,6 +77,10 @@ export const zoneManifestSchema = z.object({
       controllerTags: z.literal(true).optional(),
     })
     .optional(),
+  /** The key rotation that is under way. */
+  rotation: rotationSchema.optional(),
+  /** When each stored key was last rotated. A restore updates what an older backup holds of these keys. */
+  rotatedAt: rotatedAtSchema.optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
   state: z.enum(ZONE_STATES),
@@ -167,6 +173,34 @@ export const withMigrationResult = (
   ...(bootstrapped && { bootstrapped }),
   imageId,
 });
+
+/** The values that `pki rotate` writes to the zone manifest. */
+export interface RotationProgress {
+  /** Absent once the rotation is complete. */
+  readonly rotation?: Rotation;
+  /** The fingerprints of the keys that have become active, by step id. */
+  readonly fingerprints: Readonly<Record<string, string>>;
+  readonly at: string;
+}
+
+export function withRotationProgress(
+  { rotation: earlier, ...manifest }: ZoneManifest,
+  { rotation, fingerprints, at }: RotationProgress,
+): ZoneManifest {
+  const made = manifest.made.map((entry) => {
+    const fingerprint = fingerprints[entry.step];
+    return entry.ref && fingerprint ? { ...entry, ref: { ...entry.ref, fingerprint } } : entry;
+  });
+  const targets = rotation?.phase === 'trust' ? [] : ((rotation ?? earlier)?.targets ?? []);
+  const changed = targets.filter(storedKeyOf).map((target) => [target, at] as const);
+  return {
+    ...manifest,
+    made,
+    ...(rotation && { rotation }),
+    ...(changed.length > 0 && { rotatedAt: { ...manifest.rotatedAt, ...Object.fromEntries(changed) } }),
+    updatedAt: at,
+  };
+}
 
 /** The sorted names of the machines in a manifest, including unfinished ones. */
 export const machineNames = ({ made }: Pick<ZoneManifest, 'made'>): string[] =>
