@@ -66,6 +66,7 @@ import { accountQueries } from './iam/account-queries.ts';
 import { adoptionQueries } from './zone/adoption-queries.ts';
 import { backupQueries } from './etcd/backup-queries.ts';
 import { restoreQueries } from './etcd/restore-queries.ts';
+import { rotationMutations } from './pki/rotation-mutations.ts';
 import { keyQueries } from './pki/key-queries.ts';
 import { dnsQueries, environmentDnsQueries } from './dns/dns-queries.ts';
 import { driftQueries } from './zone/drift-queries.ts';
@@ -176,6 +177,7 @@ export const createPkiActivities = (
     ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
     ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
     ...asReadOnlyActivities(borderAdminQueries(clients, settings)),
+    ...guardMutationsWithZoneLock(rotationMutations(clients, settings), permits),
     ...asReadOnlyActivities(keyQueries(clients, settings)),
     ...asReadOnlyActivities(recoveryKeyQueries(clients, settings)),
     ...guardMutationsWithZoneLock(replicaMutations(clients, settings), permits),
@@ -197,6 +199,7 @@ export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof etcdReconcileMutations> &
   ReturnType<typeof backupKeyMutations> &
   ReturnType<typeof replicaMutations> &
+  ReturnType<typeof rotationMutations> &
   ReturnType<typeof cleanUpMutations> &
   ReturnType<typeof adoptionMutations> &
   ReturnType<typeof scheduleMutations>;

@@ -12,6 +12,7 @@ import { restoreMutations } from './etcd/restore-mutations.ts';
 import { etcdUpkeepMutations } from './etcd/upkeep-mutations.ts';
 import { etcdUpkeepQueries } from './etcd/upkeep-queries.ts';
 import { secretMutations } from './etcd/secret-mutations.ts';
+import { clusterKeyMutations, clusterKeyQueries } from './pki/cluster-mutations.ts';
 import { serviceMutations } from './service/service-mutations.ts';
 import { etcdAccessLookup } from './cloud/etcd/client.ts';
 import type { ZoneLockCheckFactory } from './cloud/fences.ts';
@@ -111,6 +112,7 @@ export const createZoneMutations = ({
 }: ZoneConnectionSettings) => ({
   ...backupMutations(etcd, backups, kubernetes),
   ...bootstrapMutations(kubernetes),
+  ...clusterKeyMutations(kubernetes),
   ...clusterResourceMutations(kubernetes),
   ...etcdHealthMutations(etcd),
   ...etcdMemberMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
@@ -140,6 +142,7 @@ export function createZoneQueries({
   };
   return {
     ...healthChecks,
+    ...clusterKeyQueries(kubernetes),
     ...clusterResourceQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
     ...kubernetesObjectQueries(kubernetes),

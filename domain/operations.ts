@@ -5,6 +5,7 @@ import { imageOperations } from './operations/image.ts';
 import { nodeOperations } from './operations/node.ts';
 import { objectOperations } from './operations/objects.ts';
 import type { OperationInput } from './operations/definition.ts';
+import { pkiOperations } from './operations/pki.ts';
 import { recoveryOperations } from './operations/recovery.ts';
 import { servicesOperations } from './operations/services.ts';
 import { zoneOperations } from './operations/zone.ts';
@@ -17,6 +18,7 @@ export const operations = {
   ...servicesOperations,
   ...etcdOperations,
   ...objectOperations,
+  ...pkiOperations,
   ...recoveryOperations,
   ...environmentOperations,
 } as const;

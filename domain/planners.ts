@@ -18,7 +18,7 @@ import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { signInSecretName } from './zone/spec/sign-in.ts';
-import type { Tags } from './zone/state/releases.ts';
+import type { MachineZonewrightVersion, Tags } from './zone/state/releases.ts';
 import { planJoin } from './zone/operations/join.ts';
 import { selectorForMachineResources } from './zone/layout/machine-names.ts';
 import { planLabels } from './zone/operations/label.ts';
@@ -36,6 +36,7 @@ import type { ControlPlaneState } from './zone/state/control-plane.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
+import { planRotation } from './rotate-keys.ts';
 import { planEtcdMaintenance } from './zone/operations/maintain-etcd.ts';
 
 interface BakeInfo {
@@ -67,6 +68,8 @@ export interface PlanSources {
   readonly zones: () => Promise<readonly KnownZone[]>;
   /** An image's tags, or `undefined` if it does not exist. */
   readonly imageTags: (imageId: string) => Promise<Tags | undefined>;
+  /** The zonewright release that each machine of a zone runs. */
+  readonly releases: (manifest: ZoneManifest) => Promise<readonly MachineZonewrightVersion[]>;
   /** Lists the record sets of a Route 53 hosted zone. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
 }
@@ -170,6 +173,15 @@ export const planners = {
 
   MaintainEtcd: async (input: InputOf<'MaintainEtcd'>, { sources }: PlannerDependencies) =>
     planEtcdMaintenance(await sources.manifest(input.zone), input),
+
+  RotateKeys: async (input: InputOf<'RotateKeys'>, { sources }: PlannerDependencies) => {
+    const manifest = await sources.manifest(input.zone);
+    return planRotation(manifest, input, {
+      releases: await sources.releases(manifest),
+      imageTags: await sources.imageTags(manifest.imageId),
+      services: (await sources.ground(input.zone)).recorded,
+    });
+  },
 
   LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) =>
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),

@@ -24,6 +24,7 @@ export { recoverZone as RecoverZone } from './recovery/recover-zone.ts';
 export { recoveryDrill as RecoveryDrill } from './recovery/recovery-drill.ts';
 export { restoreObjects as RestoreObjects } from './etcd/restore-objects.ts';
 export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-service-update.ts';
+export { rotateKeys as RotateKeys } from './pki/rotate-keys.ts';
 export { labelNode as LabelNode } from './node/label-node.ts';
 export { grantAccess as LetIn } from './zone/grant-access.ts';
 export {

@@ -29,7 +29,11 @@ import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
-import { requireBordersSupportOperation, assertImagesCanJoinZone } from '../cloud/store/releases.ts';
+import {
+  requireBordersSupportOperation,
+  assertImagesCanJoinZone,
+  listMachineSoftwareVersions,
+} from '../cloud/store/releases.ts';
 import { readAllTextPagesOrThrow, readPlanOrThrow, type PlanStore } from '../cloud/store/plans.ts';
 import { readServicesSpecOrThrow, readActiveZoneState } from '../cloud/store/services.ts';
 import { recoveryPlanSources } from '../recovery/plan-sources.ts';
@@ -157,6 +161,7 @@ export const createPlannerDependencies = (
       ...recoveryPlanSources({ s3, ec2 }, bucket),
       recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackupToRestore(s3, { bucket, zone, backup }, signalOf()),
+      releases: (manifest) => listMachineSoftwareVersions({ ec2, s3 }, manifest, signalOf()),
       controlPlane: (manifest) => describeControlPlane(ec2, manifest, signalOf()),
     },
   };

@@ -106,6 +106,8 @@ const PLANNERS: { readonly [T in OperationType]: Planner<T> } = {
       throw invalidKey(what, 'corrupt', corrupt, 'only with the task "disarm"');
     return (await import('./maintain-etcd.ts')).prepareMaintainEtcd(sources, zone, { task, force, corrupt });
   },
+  RotateKeys: async (sources, { zone, ...options }) =>
+    (await import('./rotate-keys.ts')).prepareRotateKeys(sources, zone, options),
   EtcdRestore: async (sources, { zone, backup }) =>
     (await import('./etcd-restore.ts')).prepareEtcdRestore(sources, zone, backup),
   RestoreObjects: async (sources, { zone, backup, allNamespaces, ...options }) =>

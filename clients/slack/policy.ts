@@ -37,6 +37,7 @@ const IS_IN_WILDCARD: Readonly<Record<OperationType, boolean>> = {
   MaintainEtcd: false,
   MigrateZone: false,
   RestoreObjects: false,
+  RotateKeys: false,
   UpdateZone: false,
   WipeZone: false,
 };

@@ -42,6 +42,7 @@ import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { TemporalSetup } from '../setup/temporal.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
+import type { ZoneKeys } from '../zones/keys.ts';
 import type { AutoReplaceState } from '../zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 
@@ -104,6 +105,8 @@ export interface Documents {
   };
   /** `zone show`: the zone's manifest and current status. */
   'zone/1': Omit<ZoneManifest, 'format'> & ZoneOverview;
+  /** `pki list`: the CAs, keys and certificates of a zone. */
+  'pki/1': ZoneKeys;
   /** `zone health`: the health of each layer of the zone, from etcd to the routers. Each depends on those before it. */
   'health/1': {
     readonly zone: string;

@@ -1,6 +1,7 @@
 /** Formats a zone for `zone show`: status and addresses first, open operations and problems last. */
 import { formatDuration } from '../../domain/durations.ts';
 import { retentionRulesText } from '../../domain/etcd/retention.ts';
+import { rotationWarnings } from '../../domain/pki/rotation.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MachineView } from '../zones/machines.ts';
@@ -47,6 +48,7 @@ function factLines(
     fact('egress', listed(Object.values(leavesBy))),
     fact('network', `${network} in ${region}, account ${accountId}`),
     fact('created', `${formatTime(createdAt)} UTC, changed ${formatTime(updatedAt)} UTC${by}`),
+    ...rotationWarnings(manifest).map((line) => fact('keys', line)),
     ...(retention === undefined
       ? []
       : [

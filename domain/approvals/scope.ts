@@ -33,6 +33,7 @@ export const OPERATION_TRAITS: { readonly [T in OperationType]: Traits<T> } = {
   RecoverZone: { approval: true, includes: ['CreateZone', 'RestoreObjects', 'ApplyServices'] },
   RecoveryDrill: { approval: true },
   RestoreObjects: { approval: true },
+  RotateKeys: { approval: true },
   RollingServiceUpdate: { approval: true },
   UpdateZone: { approval: true, includes: ['NodeJoin', 'NodeRemove', 'NodeReplace'] },
   UpgradeZone: {

@@ -3,6 +3,7 @@
  * bot and `temporal workflow start` take these. They are a public interface: keys may be added, but never repurposed.
  */
 import { z } from 'zod';
+import { ROTATION_PHASES, ROTATION_TARGETS } from '../pki/rotation-names.ts';
 import type { OperationType } from '../operations.ts';
 import { JOINING_ROLES } from '../zone/operations/join.ts';
 
@@ -180,6 +181,19 @@ export const shortInputs = {
       .describe('`defrag` shrinks the database files; `disarm` clears alarms.'),
     force: flag('With `defrag`: include every member. With `disarm`: skip members that are not responding.'),
     corrupt: flag('With `disarm`: also clear CORRUPT alarms. This does not repair the data.'),
+  }),
+  RotateKeys: z.strictObject({
+    zone,
+    targets: z
+      .array(z.enum([...ROTATION_TARGETS, 'all']))
+      .optional()
+      .describe('What to replace. Required without `resume`.'),
+    resume: flag('Continue the rotation that is under way.'),
+    until: z.enum(ROTATION_PHASES).optional().describe('The last phase to run. Default: all that remain.'),
+    restartPods: z
+      .boolean()
+      .optional()
+      .describe('Restart the pods that know only the old Kubernetes CA. Default: true.'),
   }),
   EtcdRestore: z.strictObject({ zone, backup }),
   RestoreObjects: z.strictObject({

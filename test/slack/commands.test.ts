@@ -231,6 +231,7 @@ test('a wildcard covers destructive types and options only with allowDestructive
       'MaintainEtcd',
       'MigrateZone',
       'RestoreObjects',
+      'RotateKeys',
       'UpdateZone',
       'WipeZone',
     ],

@@ -17,6 +17,7 @@ const SOURCES = {
   services: missing,
   recordSets: missing,
   controlPlane: missing,
+  releases: missing,
   recoverySource: missing,
   zones: missing,
   imageTags: missing,

@@ -28,6 +28,11 @@ const MUTATING_WAITS = [
   'etcd.snapshot',
   'node.drain',
   'objects.restore',
+  'pki.advance',
+  'pki.deliver',
+  'pki.reissueTokens',
+  'pki.resetClientCas',
+  'pki.restartPods',
   'pod.answers',
   'secrets.probe',
   'secrets.rewrite',
@@ -41,6 +46,8 @@ const PKI_ACTIVITIES: readonly string[] = [
   'backup.replicate',
   'recovery.keyOpens',
   'keys.ready',
+  'pki.advance',
+  'pki.deliver',
   'secrets.open',
 ] satisfies (keyof WaitActivities)[];
 

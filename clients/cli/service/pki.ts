@@ -3,9 +3,11 @@ import { Option } from 'commander';
 import type { IssuedEntry, IssueOptions } from '../../pki-catalog/issue.ts';
 import { commandAction, formatTable, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
+import { addZoneKeyCommands } from '../pki/commands.ts';
 
 export function addPkiCommands(program: CliCommand): void {
   const pki = program.command('pki').description('manage certificate authorities, certificates and keys');
+  addZoneKeyCommands(pki);
 
   pki
     .command('convert')

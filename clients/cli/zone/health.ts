@@ -45,6 +45,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
   const { secretsEncryptionWarnings } = await import('../../../domain/zone/operations/encrypt-secrets.ts');
+  const { rotationWarnings } = await import('../../../domain/pki/rotation.ts');
   const { readBackupWarnings } = await import('../../schedules/backup-warnings.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
@@ -63,6 +64,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)),
       ...backupWarnings,
       ...secretsEncryptionWarnings(manifest),
+      ...rotationWarnings(manifest),
     ];
     const healthy = expired.length === 0 && layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [

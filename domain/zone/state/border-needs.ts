@@ -29,6 +29,8 @@ const CHECKS_FENCE_SINCE = '0.2.0';
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 /** Called only once all borders run an image that supports `kubernetes.encryptSecrets`. */
 const ENCRYPTING_SECRETS = ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'];
+/** Called only in a zone that rotates or has rotated a key, which older borders cannot do. */
+const ROTATING = ['pki.published', 'pki.reissueTokens', 'pki.resetClientCas', 'pki.restartPods'];
 const ROLLING = [
   ...activityNamesForResourceKinds('service-placement service-growth'),
   'service.gate',
@@ -65,6 +67,10 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
   MaintainEtcd: { fenced: true, activities: ['etcd.usage', 'etcd.defragment', 'etcd.disarm'] },
+  RotateKeys: {
+    fenced: true,
+    activities: [...ENCRYPTING_SECRETS, ...ROTATING],
+  },
   EtcdBackupRestore: { optional: ['etcd.usage'] },
   NodeJoin: { fenced: true },
   NodeRemove: { fenced: true, activities: REMOVING },
@@ -85,7 +91,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
       'restored.forget',
       'services.projected',
     ],
-    optional: ENCRYPTING_SECRETS,
+    optional: [...ENCRYPTING_SECRETS, ...ROTATING],
   },
 };
 
