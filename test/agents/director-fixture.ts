@@ -119,6 +119,7 @@ export async function openDirector(privateIp: string, settings: Partial<MachineC
         throw new Error(`${absent} is not running: a first join must call restart() for it`);
     },
     async joinAgain() {},
+    async stop() {},
     async restart(units) {
       for (const unit of units) if (!SKIPPED_UNITS.includes(unit)) startUnit(unit);
     },

@@ -75,6 +75,7 @@ const systemd: Systemd = {
   start: async (units) => void calls.push(`start ${units.join(' ')}`),
   restart: async (units) => void calls.push(`restart ${units.join(' ')}`),
   states: async (units) => units.map(() => 'active'),
+  stop: async (units) => void calls.push(`stop ${units.join(' ')}`),
   joinAgain: async (afterMs) => void (nextJoinMs = afterMs),
 };
 let nextJoinMs: number;

@@ -55,7 +55,7 @@ suite('restore at boot', () => {
   });
   const machine = async (): Promise<JoinDependencies> => ({
     files: root.files,
-    systemd: { enable: never, joinAgain: never, start: never, restart: never, states: never },
+    systemd: { enable: never, joinAgain: never, start: never, stop: never, restart: never, states: never },
     report: new JoinReport('boot-1'),
     readFacts: never,
     openStore: never,

@@ -11,6 +11,7 @@ import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { CertificateMetrics } from '../../clients/metrics/certificates.ts';
 import { certificateLines } from '../../clients/terminal/certificates.ts';
 import { readZoneCertificates } from '../../clients/zones/certificates.ts';
+import { listZoneKeys } from '../../clients/zones/keys.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DAY } from '../../domain/durations.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
@@ -37,7 +38,10 @@ after(() => store[Symbol.asyncDispose]());
 /** Stores the zone that a release recorded. The samples have no certificates of worker-1. */
 async function storeZoneOf(release: string): Promise<ZoneManifest> {
   const folder = join(import.meta.dirname, '../fixtures/releases', release, 'stored/store');
-  for (const path of [MANIFEST, ...globSync('machines/*/certificates.json', { cwd: folder })])
+  for (const path of [
+    MANIFEST,
+    ...globSync(['machines/*/certificates.json', 'zones/*/pki/*/*'], { cwd: folder }),
+  ])
     await store.put(
       decodeURIComponent(path),
       readFileSync(join(folder, path), 'utf8').replaceAll('zonewright-dev', BUCKET),
@@ -57,6 +61,28 @@ for (const [release, machine, ca] of [
     );
     assert.match(unchecked.join('\n'), /^worker-1: ".*" is missing from the zone store$/);
   });
+
+test('every CA, key and certificate of a zone of 0.2.0 is listed, with the CA that signed it', async () => {
+  const { keys, rotation, unchecked } = await listZoneKeys(context, await storeZoneOf('0.2.0'));
+  const find = (name: string) => keys.find((key) => key.name === name);
+  assert.partialDeepStrictEqual(find('kubernetes-ca'), {
+    kind: 'ca',
+    use: 'active',
+    expiresAt: '2036-12-23T10:16:09.000Z',
+  });
+  assert.partialDeepStrictEqual(find('service-account'), { kind: 'key', expiresAt: null });
+  assert.partialDeepStrictEqual(find('kubelet-client'), {
+    kind: 'machine',
+    machine: 'worker-0',
+    signedBy: find('kubernetes-ca')?.keyId ?? 'missing',
+    expiresAt: '2027-12-26T09:16:52.000Z',
+  });
+  assert.equal(rotation, null);
+  assert.match(
+    unchecked.join('\n'),
+    /^machines\/worker-1\/certificates: ".*" is missing from the zone store$/m,
+  );
+});
 
 test("the zone proxy's certificate is read even when it has expired, and appears in the metrics", async (t) => {
   const manifest = await storeZoneOf('0.2.0');

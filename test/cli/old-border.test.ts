@@ -122,6 +122,18 @@ for (const command of [
   });
 }
 
+test('"pki rotate" is refused for old agents, and for arguments that name nothing or too much', async (t) => {
+  const rotate = async (...args: string[]) => {
+    const { code, stderr } = await run(t, 'pki', 'rotate', 'zone03', ...args, '--yes');
+    return `${code} ${stderr}`;
+  };
+  assert.match(await rotate('etcd-ca'), /^3 .*border-0 has the agents of zonewright 0\.1\.0.*--image/s);
+  assert.match(await rotate('ssh-hosts-ca'), /^2 .*a key that the zone has/s);
+  assert.match(await rotate('--resume'), /^3 .*no rotation is under way/s);
+  assert.match(await rotate(), /^2 .*or --resume/s);
+  assert.match(await rotate('all', '--resume'), /^2 .*or --resume/s);
+});
+
 test('zone show and zone health name the release and the fix', async (t) => {
   const { stdout } = await run(t, 'zone', 'show', 'zone03');
   assert.match(stdout, new RegExp(`^border-0 +0\\.1\\.0 +${imageId} +85 +not recorded$`, 'm'));
@@ -155,7 +167,7 @@ test('zone health lists the releases along with the layers if the border respond
   await border.runUntil(async () => {
     const { stdout } = await run(t, 'zone', 'health', 'zone05');
     assert.match(stdout, /^border-0 +0\.2\.0 +ami-\w+ +110 /m);
-    assert.match(stdout, /too old for MaintainEtcd, RestoreObjects: run/);
+    assert.match(stdout, /too old for MaintainEtcd, RotateKeys, RestoreObjects: run/);
     const { releases } = JSON.parse(
       (await run(t, 'zone', 'health', 'zone05', '--json')).stdout,
     ) as Documents['health/1'];

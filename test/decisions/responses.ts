@@ -115,6 +115,13 @@ export const defaultResponses: Responses = {
   'etcd.disarm': nothing,
   'etcd.remove': nothing,
 
+  'pki.advance': () => ({}),
+  'pki.deliver': nothing,
+  'pki.published': nothing,
+  'pki.restartPods': nothing,
+  'pki.reissueTokens': nothing,
+  'pki.resetClientCas': nothing,
+
   'secrets.switch': (_, world) =>
     directorsWithCertificates(manifestOf(world).made).map(({ machine }) => ({ machine, address: machine })),
   'secrets.probe': nothing,

@@ -15,6 +15,7 @@ import {
   resourceRefsByStep,
   withManifestEntry,
   withMigrationResult,
+  withRotationProgress,
   withStepDependencies,
   withoutManifestEntries,
   withZoneState,
@@ -77,6 +78,8 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     ),
   'manifest.encryption': ({ secretsEncryption, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
+  'manifest.rotation': (input, world) =>
+    change(world, input.operation, (manifest) => withRotationProgress(manifest, input)),
   'manifest.migrate': (input, world) =>
     change(world, input.operation, (manifest) =>
       withMigrationResult(withSettings(manifest, { temporal: input.temporal }), input),

@@ -49,6 +49,7 @@ export async function recordProduct(): Promise<void> {
         await good('migrate', zone, '--image', renamedRecipe(), '--yes');
         await good('etcd', 'prove', zone);
         await good('etcd', 'defrag', zone, '--force', '--yes');
+        await good('pki', 'rotate', zone, 'all', '--yes');
         await good('etcd', 'drill', zone, '--yes');
         await good('op', 'clean-up');
         await restoreConfigMap(zone);

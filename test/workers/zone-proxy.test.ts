@@ -214,6 +214,26 @@ suite('the zone proxy', { timeout: 120_000 }, () => {
     await worker.close();
   });
 
+  test('accepts both CAs of a rotation, and refuses the old one afterwards, even on an open connection', async () => {
+    const old = authorities.get('zone04')!;
+    const next = await createSelfSignedCa(authorityProfile('kubernetes', domainOf('zone04')), 1);
+    const publish = (bundle: string) => store.put('zones/zone04/pki/kubernetes/certificate.pem', bundle);
+    await publish(old.certificatePem + next.certificatePem);
+    const withOld = await connectAs('zone04');
+    authorities.set('zone04', next);
+    const withNew = await until('the new CA to be accepted', 30, () => connectAs('zone04'));
+    await withOld.workflowService.getSystemInfo({});
+    await publish(next.certificatePem);
+    const isRefused = () =>
+      withOld.workflowService.getSystemInfo({}).then(
+        () => false,
+        () => true,
+      );
+    await until('the old CA to be refused', 30, isRefused);
+    await withNew.workflowService.getSystemInfo({});
+    await Promise.all([withOld.close(), withNew.close()]);
+  });
+
   function healthCheck(): { readonly status: number | null; readonly stderr: string } {
     const zoneProxy = { ...context.zoneProxy, listen: `127.0.0.1:${port}` };
     writeFileSync(join(home, 'contexts/health.yaml'), JSON.stringify({ ...context, zoneProxy }));

@@ -30,6 +30,7 @@ import { kubectl, machinesOf } from '../../system/machines.ts';
 import { createStrayVpc } from '../../system/stray-vpc.ts';
 import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
+import { planRotation } from '../../../domain/rotate-keys.ts';
 import { planEtcdMaintenance } from '../../../domain/zone/operations/maintain-etcd.ts';
 
 export interface ZoneRow {
@@ -233,6 +234,18 @@ const defragment: ZoneStep = {
   },
 };
 
+/** Only machine keys, because a new CA would change the manifest. test/zone/rotation.test.ts kills workers in a CA rotation. */
+const rotateKeys: ZoneStep = {
+  type: 'RotateKeys',
+  prepare: async (lab, zone, run) => {
+    const { bucket } = lab.context.store;
+    const manifest = await manifestOf(lab, zone);
+    const request = { targets: ['machine-keys' as const], restartPods: true };
+    const { hash } = planRotation(manifest, request, { releases: [], imageTags: {}, services: {} });
+    return startOn(manifest, run, 'rotate', { ...request, bucket, approvedPlan: hash });
+  },
+};
+
 const checkDrift: ZoneStep = {
   type: 'CheckDrift',
   prepare: async (lab, zone, run) =>
@@ -266,6 +279,7 @@ export const ZONE_ROWS: readonly ZoneRow[] = [
     skipsAbort: true,
   },
   { name: 'etcd is defragmented', steps: [defragment], skipsAbort: true },
+  { name: 'machine keys are rotated', steps: [rotateKeys], skipsAbort: true },
   { name: 'the leftovers of a lost zone are wiped', steps: [wipe], skipsAbort: true },
   { name: 'etcd is backed up, and the backup is proven again', steps: [backUp, proveBackup] },
   { name: 'a deleted ConfigMap is restored', steps: [backUpConfigMap, restoreObjects], skipsAbort: true },
