@@ -87,6 +87,7 @@ export async function prepareGreetZone(
       "  const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');\n",
     text: `
   setStartOperationAction(
+    'GreetZone',
     zone.command('greet').argument('<zone>', 'zone name').argument('<greeting>').description('greet a zone'),
     async (sources, name: string, greeting: string) =>
       (await import('../../requests/greet-zone.ts')).prepareGreetZone(sources, name, greeting),
