@@ -185,11 +185,27 @@ export const recipeFileSchema = recipeSchema.extend({
 export type Recipe = z.output<typeof recipeSchema>;
 export type RecipeFile = Recipe['files'][number];
 
-/** The minor version, such as `1.36`, that the boot test expects of the kubelet; `undefined` if it tests none. */
-export const testedKubernetesVersion = ({ test }: Pick<Recipe, 'test'>): string | undefined =>
+/** The first group of `version` in what the boot test expects of `<program> --version`. */
+const testedVersion = (
+  { test }: Pick<Recipe, 'test'>,
+  program: string,
+  version: RegExp,
+): string | undefined =>
   test.commands
-    .filter(({ run }) => /(^|\/)kubelet --version$/.test(run))
-    .flatMap(({ expect = '' }) => /\bv?(1\.\d+)/.exec(expect)?.[1] ?? [])[0];
+    .filter(({ run }) => `/${run}`.endsWith(`/${program} --version`))
+    .flatMap(({ expect = '' }) => version.exec(expect)?.[1] ?? [])[0];
+
+/** The minor version, such as `1.36`, that the boot test expects of the kubelet; `undefined` if it tests none. */
+export const testedKubernetesVersion = (recipe: Pick<Recipe, 'test'>): string | undefined =>
+  testedVersion(recipe, 'kubelet', /\bv?(1\.\d+)/);
+
+/** The full version, such as `1.36.3`, that the boot test expects of the kubelet, if it is that exact. */
+export const testedKubernetesPatch = (recipe: Pick<Recipe, 'test'>): string | undefined =>
+  testedVersion(recipe, 'kubelet', /\bv?(1\.\d+\.\d+)/);
+
+/** The minor version, such as `3.7`, that the boot test expects of etcd; `undefined` if it tests none. */
+export const testedEtcdVersion = (recipe: Pick<Recipe, 'test'>): string | undefined =>
+  testedVersion(recipe, 'etcd', /\b(\d+\.\d+)/);
 
 /**
  * Reads a recipe's file references leniently, so that they can be checked even if the rest of the recipe is invalid.

@@ -13,6 +13,8 @@ export interface BakeParameters {
   readonly digest: string;
   /** SHA-256 of the recipe archive. */
   readonly archiveSha256: string;
+  /** Upgrade the packages of the source image before installing the recipe's. */
+  readonly upgrade?: true;
 }
 
 /**
@@ -20,7 +22,7 @@ export interface BakeParameters {
  * itself. Whether or not that succeeds, it writes a `bakeResultSchema` document to `bakeResultKey` and powers off.
  */
 export function bakeUserData(parameters: BakeParameters): string {
-  const { bakeId, attempt, region, bucket, digest, archiveSha256 } = parameters;
+  const { bakeId, attempt, region, bucket, digest, archiveSha256, upgrade } = parameters;
   return renderCloudConfig(
     `bake "${bakeId}"`,
     onceAfterCloudInit('bake', compactPython(STORE_PY, SESSION_PY, BAKE_PY), {
@@ -32,6 +34,7 @@ export function bakeUserData(parameters: BakeParameters): string {
       recipeKey: recipeArchiveKey(digest),
       prefix: bakePrefix(bakeId),
       attempt,
+      upgrade,
     }),
   );
 }

@@ -1,5 +1,6 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
+import { SECURITY_UPDATES_TAG } from '../../domain/image/plan.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -18,6 +19,8 @@ export interface BakedImage {
   readonly recipeDigest: string;
   readonly sourceImage: string;
   readonly architecture: string;
+  /** Set if the image was baked with security updates: 1 for the first such bake of its content, and so on. */
+  readonly securityUpdates?: number;
   /** True once the image has passed its boot test. */
   readonly verified: boolean;
   readonly state: string;
@@ -31,6 +34,7 @@ function bakedImage(image: Image): BakedImage {
   const snapshots = (image.BlockDeviceMappings ?? []).flatMap(({ Ebs }) =>
     Ebs?.SnapshotId ? [Ebs.SnapshotId] : [],
   );
+  const securityUpdates = Number(tag(image, SECURITY_UPDATES_TAG));
   return {
     id: image.ImageId ?? '',
     name: image.Name ?? '',
@@ -39,6 +43,7 @@ function bakedImage(image: Image): BakedImage {
     recipeDigest: tag(image, 'zonewright:recipe-digest'),
     sourceImage: tag(image, 'zonewright:source-image'),
     architecture: tag(image, 'zonewright:architecture'),
+    ...(securityUpdates > 0 && { securityUpdates }),
     verified: tag(image, VERIFIED_TAG) !== '',
     state: image.State ?? '',
     createdAt: image.CreationDate ?? '',
@@ -64,17 +69,17 @@ export async function findImage(aws: Pick<AwsClients, 'ec2'>, idOrName: string):
   });
 }
 
+/** Lists the images that can be launched and have passed their boot test, newest first. */
+export const listVerifiedImages = async (aws: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> =>
+  (await listImages(aws)).filter(({ verified, state }) => verified && state === 'available');
+
 /** Finds a verified image by bake id or recipe digest. */
 export async function findVerifiedImage(
   aws: Pick<AwsClients, 'ec2'>,
   wanted: { readonly bake: string } | { readonly recipeDigest: string },
 ): Promise<BakedImage | undefined> {
-  const images = await listImages(aws);
-  return images.find(
-    (image) =>
-      image.verified &&
-      image.state === 'available' &&
-      ('bake' in wanted ? image.bake === wanted.bake : image.recipeDigest === wanted.recipeDigest),
+  return (await listVerifiedImages(aws)).find((image) =>
+    'bake' in wanted ? image.bake === wanted.bake : image.recipeDigest === wanted.recipeDigest,
   );
 }
 

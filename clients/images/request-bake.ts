@@ -1,8 +1,14 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { bakeId, bakeWorkflowId, type BakeInputs } from '../../domain/image/bake.ts';
+import { bakeId, bakeWorkflowId, withSecurityUpdates, type BakeInputs } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { testedKubernetesVersion, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
+import {
+  testedEtcdVersion,
+  testedKubernetesPatch,
+  testedKubernetesVersion,
+  type ImageFeature,
+  type Recipe,
+} from '../../domain/recipe.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { verifyAwsAccount } from '../account.ts';
@@ -11,7 +17,7 @@ import { chooseAvailabilityZones } from '../offers.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
-import { findVerifiedImage, type BakedImage } from './catalog.ts';
+import { listVerifiedImages, type BakedImage } from './catalog.ts';
 import { debianImagePattern, findSourceImage, type SourceImage } from './source-image.ts';
 
 export interface BakeRequest {
@@ -45,6 +51,8 @@ export interface BakeRequestOptions extends BuilderInstanceOptions {
   readonly kubernetes?: string | undefined;
   /** The source AMI for recipes that specify none, in `findSourceImage` syntax. Default: Debian's official image. */
   readonly defaultSource?: string;
+  /** Bake with the distribution's security updates, even if an image of the same content exists. */
+  readonly securityUpdates?: boolean | undefined;
   readonly onProgress?: (what: string) => void;
 }
 
@@ -64,8 +72,7 @@ export async function prepareBakeRequest(
   const { accountId, sourceImage, availabilityZone } = await withAws(context, (aws) =>
     resolveInAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
   );
-  const kubernetes = testedKubernetesVersion(recipe);
-  const content: BakeInputs = {
+  const plain: BakeInputs = {
     accountId,
     region: context.aws.region,
     sourceImageId: sourceImage.id,
@@ -78,18 +85,18 @@ export async function prepareBakeRequest(
       options: imageOptions,
       ...(rootVolume && { rootVolume }),
       ...(lacks.length > 0 && { lacks: [...lacks] }),
-      ...(kubernetes !== undefined && { kubernetes }),
+      ...testedVersions(recipe),
       release: ZONEWRIGHT_VERSION,
       ...(packed.encryptsSecrets && { encryptsSecrets: true }),
       ...(packed.supportsHardening && { supportsHardening: true }),
     },
   };
-  const baked = await withAws(context, async (aws) => {
-    const existing = await findVerifiedImage(aws, { bake: bakeId(content) });
-    const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
-    if (existing === undefined) await assertWithinQuotas(aws, context, `${folder}/recipe.yaml`, needs);
-    return existing;
-  });
+  const images = await withAws(context, listVerifiedImages);
+  const content = withSecurityUpdates(plain, images, options.securityUpdates === true);
+  const baked = images.find(({ bake }) => bake === bakeId(content));
+  const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
+  if (baked === undefined)
+    await withAws(context, (aws) => assertWithinQuotas(aws, context, `${folder}/recipe.yaml`, needs));
   const { environment, store } = context;
   return {
     baked,
@@ -102,6 +109,18 @@ export async function prepareBakeRequest(
       bucket: store.bucket,
       availabilityZone,
     },
+  };
+}
+
+function testedVersions(
+  recipe: Recipe,
+): Pick<BakeInputs['recipe'], 'kubernetes' | 'kubernetesPatch' | 'etcd'> {
+  const [kubernetes, kubernetesPatch] = [testedKubernetesVersion(recipe), testedKubernetesPatch(recipe)];
+  const etcd = testedEtcdVersion(recipe);
+  return {
+    ...(kubernetes !== undefined && { kubernetes }),
+    ...(kubernetesPatch !== undefined && { kubernetesPatch }),
+    ...(etcd !== undefined && { etcd }),
   };
 }
 

@@ -18,6 +18,8 @@ export interface BakeOptions extends BuilderInstanceOptions {
   readonly source?: string;
   /** Overrides the recipe's Kubernetes version. */
   readonly kubernetes?: string;
+  /** Apply the distribution's security updates, even if the image is already baked. */
+  readonly securityUpdates?: boolean;
 }
 
 /**
@@ -28,12 +30,19 @@ export interface BakeOptions extends BuilderInstanceOptions {
 export async function prepareBakeAmi(
   sources: RequestDependencies,
   folder: string,
-  { source = sources.context.sourceImage, instanceType, availabilityZone, kubernetes }: BakeOptions = {},
+  {
+    source = sources.context.sourceImage,
+    instanceType,
+    availabilityZone,
+    kubernetes,
+    securityUpdates,
+  }: BakeOptions = {},
 ): Promise<OperationRequest<'BakeAmi'>> {
   if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const overrides = {
     kubernetes,
+    securityUpdates,
     ...(source === undefined ? {} : { defaultSource: source }),
     ...(instanceType === undefined ? {} : { instanceType }),
     ...(availabilityZone === undefined ? {} : { availabilityZone }),
@@ -85,11 +94,12 @@ export function buildBakeOperationRequest(
 }
 
 function planText(id: string, { input, sourceImage, baked: existing }: BakeRequest): string {
-  const { recipe, accountId } = input.content;
+  const { recipe, accountId, securityUpdates } = input.content;
   return [
     `bake      ${id}`,
     `recipe    ${recipe.name} ${recipe.digest.slice(0, 12)} (${recipe.architecture}, ${recipe.instanceType})`,
     `source    ${sourceImage.id}: ${sourceImage.name}, owned by account ${sourceImage.owner}`,
+    ...(securityUpdates === undefined ? [] : ["packages  upgraded with the distribution's security updates"]),
     `location  ${input.availabilityZone}, account ${accountId}`,
     `image     ${existing === undefined ? 'none yet: the image would be baked' : `${existing.id}, already verified: nothing to do`}`,
   ].join('\n');

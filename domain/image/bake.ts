@@ -15,6 +15,11 @@ export const bakeInputsSchema = z.strictObject({
   region: z.string().min(1),
   /** The source AMI. It is given by id, because a name can later refer to another image. */
   sourceImageId: z.string().startsWith('ami-'),
+  /**
+   * Set if the builder upgrades the source image's packages. The result depends on the day, so such bakes of the same
+   * content are numbered from 1, and each has its own id.
+   */
+  securityUpdates: z.int().min(1).optional(),
   recipe: z.strictObject({
     name: z.string(),
     digest: z.string().regex(/^[0-9a-f]{64}$/),
@@ -30,6 +35,10 @@ export const bakeInputsSchema = z.strictObject({
      * The image's Kubernetes minor version, such as `1.36`. Set only if the recipe's boot test checks for a version.
      */
     kubernetes: z.string().optional(),
+    /** The full Kubernetes version, such as `1.36.3`, if the boot test checks for that. */
+    kubernetesPatch: z.string().optional(),
+    /** The image's etcd minor version, such as `3.7`, if the boot test checks for one. */
+    etcd: z.string().optional(),
     /**
      * The zonewright release of the agents in the image. It is the CLI's release, which can differ from the Temporal
      * workers'.
@@ -44,7 +53,7 @@ export const bakeInputsSchema = z.strictObject({
 export type BakeInputs = z.output<typeof bakeInputsSchema>;
 
 /** Returns the id of an image build: a hash of its inputs, so equal inputs give the same id. */
-export function bakeId({ accountId, region, sourceImageId, recipe }: BakeInputs): string {
+export function bakeId({ accountId, region, sourceImageId, securityUpdates, recipe }: BakeInputs): string {
   const { digest, architecture, options } = recipe;
   const text = canonicalJson({
     format: BAKE_FORMAT,
@@ -54,8 +63,28 @@ export function bakeId({ accountId, region, sourceImageId, recipe }: BakeInputs)
     digest,
     architecture,
     options,
+    securityUpdates,
   });
   return sha256Hex(text).slice(0, 32);
+}
+
+/**
+ * Chooses which bake of some content a request means. By default it is the one with the latest security updates, so that
+ * no later request returns to an image without them.
+ *
+ * @param images the verified images, of any content
+ * @param again asks for new security updates, and therefore for a bake that has no image yet
+ */
+export function withSecurityUpdates(
+  content: BakeInputs,
+  images: readonly Pick<BakeInputs & { bake: string }, 'bake' | 'securityUpdates'>[],
+  again: boolean,
+): BakeInputs {
+  const numbers = images.flatMap(({ bake, securityUpdates }) =>
+    bake === bakeId({ ...content, securityUpdates }) ? (securityUpdates ?? []) : [],
+  );
+  const securityUpdates = Math.max(0, ...numbers) + (again ? 1 : 0);
+  return securityUpdates === 0 ? content : { ...content, securityUpdates };
 }
 
 /** The workflow id of a bake. Concurrent requests for the same content share one workflow. */

@@ -16,6 +16,12 @@ export const RELEASE_TAG = 'zonewright:release';
 export const AGENTS_TAG = 'zonewright:agents';
 /** Image tag with the Kubernetes minor version, such as `1.36`. Images of earlier releases lack it. */
 export const KUBERNETES_TAG = 'zonewright:kubernetes';
+/** Image tag with the full Kubernetes version, such as `1.36.3`. Images of 0.1.0 and 0.2.0 lack it. */
+export const KUBERNETES_PATCH_TAG = 'zonewright:kubernetes-patch';
+/** Image tag with the etcd minor version, such as `3.7`. Images of 0.1.0 and 0.2.0 lack it. */
+export const ETCD_TAG = 'zonewright:etcd';
+/** Image tag with `securityUpdates` of the bake's inputs. */
+export const SECURITY_UPDATES_TAG = 'zonewright:security-updates';
 /** Image tag that is `true` if the image's directors can encrypt Secrets. */
 export const ENCRYPTION_TAG = 'zonewright:encrypts-secrets';
 /** Image tag that is `true` if the image supports `kubernetes.hardened` and `signIn.apiServer`. */
@@ -94,8 +100,22 @@ export function planBake(input: BakePlanInput): BakePlan {
   return plan;
 }
 
+/** The tags that record which Kubernetes and etcd an image has, as far as its boot test checks that. */
+export const versionTags = ({
+  kubernetes,
+  kubernetesPatch,
+  etcd,
+}: BakeInputs['recipe']): Record<string, string> => ({
+  ...(kubernetes === undefined ? {} : { [KUBERNETES_TAG]: kubernetes }),
+  ...(kubernetesPatch === undefined ? {} : { [KUBERNETES_PATCH_TAG]: kubernetesPatch }),
+  ...(etcd === undefined ? {} : { [ETCD_TAG]: etcd }),
+});
+
 /** The tags that record an image's origin. */
-const lineage = (id: string, { sourceImageId, recipe }: BakeInputs): Record<string, string> => ({
+const lineage = (
+  id: string,
+  { sourceImageId, securityUpdates, recipe }: BakeInputs,
+): Record<string, string> => ({
   [BAKE_TAG]: id,
   'zonewright:recipe': recipe.name,
   'zonewright:recipe-digest': recipe.digest,
@@ -103,7 +123,8 @@ const lineage = (id: string, { sourceImageId, recipe }: BakeInputs): Record<stri
   'zonewright:architecture': recipe.architecture,
   [AGENTS_TAG]: agentsIn(recipe).join(' '),
   ...(recipe.release === undefined ? {} : { [RELEASE_TAG]: recipe.release }),
-  ...(recipe.kubernetes === undefined ? {} : { [KUBERNETES_TAG]: recipe.kubernetes }),
+  ...versionTags(recipe),
+  ...(securityUpdates === undefined ? {} : { [SECURITY_UPDATES_TAG]: String(securityUpdates) }),
   ...(recipe.encryptsSecrets && { [ENCRYPTION_TAG]: 'true' }),
   ...(recipe.supportsHardening && { [HARDENING_TAG]: 'true' }),
 });

@@ -38,6 +38,13 @@ def proxy_variables():
     return {**variables, **{name.upper(): value for name, value in variables.items()}}
 
 
+def upgrade_packages(session):
+    # Without --error-on, apt only warns about an archive that it cannot reach, and then finds nothing to upgrade.
+    apt(session, "update", "-q", "--error-on=any")
+    # Not only the security archive: a point release takes over its fixes. A fixed kernel is a new package.
+    apt(session, "upgrade", "-y", "-q", "--with-new-pkgs", "-oDpkg::Options::=--force-confold")
+
+
 def bake(session, params):
     machine_id = pathlib.Path(ROOT + "/etc/machine-id").read_text().strip()
     archive = ROOT + "/var/tmp/zonewright-recipe.tar.gz"
@@ -45,6 +52,8 @@ def bake(session, params):
     retried(600, lambda: session.store.fetch(params["recipeKey"], archive, params["archiveSha256"]))
     files = unpack(session, archive)
     session.variables = proxy_variables()
+    if params.get("upgrade"):
+        upgrade_packages(session)
     recipe = install(session, archive, files)
     os.unlink(archive)
     manifest = {"bakeId": params["bakeId"], "recipe": recipe["name"], "digest": params["digest"],

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
-import { bakeId, bakeWorkflowId, type BakeInputs } from '../../domain/image/bake.ts';
+import { bakeId, bakeWorkflowId, withSecurityUpdates, type BakeInputs } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
@@ -108,6 +108,16 @@ test('an image is tagged with the release that packed its agents', () => {
     zonewrightVersionOfImage((image!.plan as { lineage: Record<string, string> }).lineage),
     '0.7.1',
   );
+});
+
+test('each request for security updates is a new bake, and other requests get the latest of them', () => {
+  const baked = (one: BakeInputs) => ({ bake: bakeId(one), securityUpdates: one.securityUpdates });
+  const other = baked({ ...content, sourceImageId: 'ami-0ff', securityUpdates: 7 });
+  assert.deepEqual(withSecurityUpdates(content, [baked(content), other], false), content);
+  const first = withSecurityUpdates(content, [baked(content), other], true);
+  const second = withSecurityUpdates(content, [baked(content), baked(first)], true);
+  assert.equal(new Set([content, first, second].map(bakeId)).size, 3);
+  assert.deepEqual(withSecurityUpdates(content, [first, second, content].map(baked), false), second);
 });
 
 test('an image is tagged with the Kubernetes version that its recipe tests for', async () => {

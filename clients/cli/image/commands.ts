@@ -28,6 +28,10 @@ const addBakeCommand = (image: CliCommand): CliCommand =>
         '--kubernetes <version>',
         `Kubernetes version (default: the recipe's, or ${DEFAULT_KUBERNETES_VERSION})`,
       )
+      .option(
+        '--security-updates',
+        "apply the distribution's security updates, even if the image is already baked",
+      )
       .option('--log', 'also print the logs of the EC2 instances that build and test the image')
       .option('--source <image>', 'id or name of the source AMI, if the recipe specifies none')
       .option(
@@ -40,7 +44,8 @@ const addBakeCommand = (image: CliCommand): CliCommand =>
       )
       .description('bake an AMI from a recipe, or reuse an existing AMI with the same content')
       .example('image bake builtin:zone', 'Bake the standard image for zone machines')
-      .example('image bake ./my-recipe --log', 'Bake your own recipe and follow the build log'),
+      .example('image bake ./my-recipe --log', 'Bake your own recipe and follow the build log')
+      .example('image bake builtin:zone --security-updates', "Bake it again with today's security updates"),
     async (sources, folder: string, options: BakeOptions) =>
       (await import('../../requests/bake-ami.ts')).prepareBakeAmi(sources, folder, options),
   );
