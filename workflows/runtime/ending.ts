@@ -100,7 +100,7 @@ export async function finishFailedOperation(
     return ApplicationFailure.create({
       type: 'Aborted',
       nonRetryable: true,
-      message: `Aborted; ${rollbackText(operation, kept)}${abortReasonText(operation.status)}`,
+      message: `Aborted; ${rollbackText(operation, kept)}${abortReasonText(operation.status)}${wayBackText(operation, kept)}`,
       cause: error,
     });
   }
@@ -108,7 +108,7 @@ export async function finishFailedOperation(
   return ApplicationFailure.create({
     type: inner,
     nonRetryable: true,
-    message: appendToFirstLine(reasonOf(error), rollbackText(operation, kept)),
+    message: appendToFirstLine(reasonOf(error), rollbackText(operation, kept)) + wayBackText(operation, kept),
     cause: error,
   });
 }
@@ -150,6 +150,9 @@ const hostsText = (entries: readonly UndoEntry[]): string =>
         `; if the host at ${address} has run its script, it keeps its programs, keys and data: run the script there with "leave"`,
     )
     .join('');
+
+const wayBackText = ({ wayBack, hasCommitted }: Operation, kept: boolean): string =>
+  wayBack !== undefined && (hasCommitted || kept) ? `\n${wayBack}` : '';
 
 const namesOf = (stuck: readonly FailedUndo[]): string[] => stuck.map(({ step }) => step);
 

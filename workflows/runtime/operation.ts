@@ -79,6 +79,8 @@ export class Operation extends RunControl {
   #endsZone = false;
   /** The state that the previous run passed on when it continued as new, if there was one. */
   carriedState: unknown;
+  /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
+  wayBack: string | undefined;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));
