@@ -37,6 +37,7 @@ export {
   inspectService as LookAtService,
   inspectZone as LookAtZone,
 } from './zone/inspect.ts';
+export { inspectRemovedApis as ListRemovedApiUses } from './zone/inspect-apis.ts';
 export { updateZone as UpdateZone } from './zone/update-zone.ts';
 export { upgradeZone as UpgradeZone } from './zone/upgrade-zone.ts';
 export { wipeZone as WipeZone } from './zone/wipe-zone.ts';

@@ -14,6 +14,7 @@ export interface OwnerReference {
 
 export interface ManagedFields {
   readonly manager?: string;
+  readonly apiVersion?: string;
   readonly operation?: string;
   readonly subresource?: string;
   readonly fieldsV1?: Fields;

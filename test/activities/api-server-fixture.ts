@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { sendApiServerGetRequest, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
+import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
 import type { TestEtcd } from './etcd-fixture.ts';
 
 export interface TestApiServer {
@@ -19,11 +20,15 @@ export interface TestApiServer {
 export async function startApiServer(
   etcd: TestEtcd,
   encryptionConfiguration: string,
+  {
+    kubernetes = SANDBOX_KUBERNETES,
+    flags: more = [],
+  }: { kubernetes?: string; flags?: readonly string[] } = {},
 ): Promise<TestApiServer> {
   const { endpoints, caFile, certFile, keyFile } = etcd.access;
   const file = (name: string): string => join(etcd.folder, name);
   writeFileSync(file('encryption.json'), encryptionConfiguration, { mode: 0o600 });
-  const [path, port] = [await obtainToolByName('kube-apiserver'), await findFreeLocalPort()];
+  const [path, port] = [await obtainToolByName('kube-apiserver', { kubernetes }), await findFreeLocalPort()];
   const flags = [
     '--bind-address=127.0.0.1',
     '--advertise-address=127.0.0.1',
@@ -42,7 +47,7 @@ export async function startApiServer(
     '--service-cluster-ip-range=10.96.0.0/16',
     `--encryption-provider-config=${file('encryption.json')}`,
   ];
-  const child = spawn(path, flags, { stdio: 'ignore' });
+  const child = spawn(path, [...flags, ...more], { stdio: 'ignore' });
   const exited = once(child, 'exit');
   const stop = async (): Promise<void> => {
     child.kill('SIGKILL');

@@ -20,7 +20,8 @@ export const CREATING_PLAN: ObjectRestorePlan = {
 
 type ObjectActivity = `objects.${'ofUsers' | 'source' | 'copyBackup' | 'deleteCopy' | 'plan' | 'restore'}`;
 
-export const objectResponses: Pick<Responses, ObjectActivity | 'border.grantAdmin'> = {
+export const objectResponses: Pick<Responses, ObjectActivity | 'border.grantAdmin' | 'apis.removed'> = {
+  'apis.removed': () => ({ requested: [], objects: NONE, unchecked: [] }),
   'border.grantAdmin': () => ['certificate'],
   'objects.ofUsers': () => ({ ...NONE, kinds: {} }),
   'objects.source': ({ zone, sourceZone, backup }) => {

@@ -85,6 +85,7 @@ export const BORDER_ADMIN_BINDING = 'zonewright:operators';
  * short-lived `cluster-admin` certificate, which their workflow obtains from the `pki` worker.
  */
 export const ADMIN_ACTIVITIES: readonly string[] = [
+  'apis.removed',
   'cluster.bootstrap',
   'cluster.released',
   'objects.apply',
