@@ -13,6 +13,7 @@ import { etcdUpkeepMutations } from './etcd/upkeep-mutations.ts';
 import { etcdUpkeepQueries } from './etcd/upkeep-queries.ts';
 import { secretMutations } from './etcd/secret-mutations.ts';
 import { clusterKeyMutations, clusterKeyQueries } from './pki/cluster-mutations.ts';
+import { routerMutations } from './service/router-mutations.ts';
 import { serviceMutations } from './service/service-mutations.ts';
 import { etcdAccessLookup } from './cloud/etcd/client.ts';
 import type { ZoneLockCheckFactory } from './cloud/fences.ts';
@@ -40,6 +41,7 @@ import { createActivitiesForResourceKinds } from './runtime/handler-activities.t
 import { clusterResourceQueries } from './zone/cluster-resource-queries.ts';
 import { discoveryQueries } from './service/discovery-queries.ts';
 import { etcdMemberQueries } from './etcd/member-queries.ts';
+import { removedApiQueries } from './zone/removed-api-queries.ts';
 import { healthQueries } from './zone/health-queries.ts';
 import { kubernetesObjectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from './node/control-plane-queries.ts';
@@ -122,6 +124,7 @@ export const createZoneMutations = ({
   ...objectRestoreMutations(kubernetes, backups),
   ...probePodMutations(kubernetes),
   ...restoreMutations(etcd),
+  ...routerMutations(discovery),
   ...secretMutations(kubernetes, etcd),
   ...serviceMutations({ kubernetes, discovery }),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
@@ -147,6 +150,7 @@ export function createZoneQueries({
     ...healthQueries(kubernetes, healthChecks),
     ...kubernetesObjectQueries(kubernetes),
     ...nodeQueries(kubernetes),
+    ...removedApiQueries(kubernetes),
     ...userObjectQueries(kubernetes),
     ...serviceAnswerQueries(),
     ...serviceQueries({ kubernetes, discovery, gateSecret }),

@@ -78,6 +78,18 @@ export async function watchPrefixes(
   onChange();
 }
 
+/** Calls `onPut` with each value that is written to one key. */
+export async function watchKey(
+  { client, fail, signal }: EtcdSession,
+  key: string,
+  onPut: (value: string) => void,
+): Promise<void> {
+  const watcher = await client.watch().key(key).create();
+  watcher.on('put', ({ value }) => onPut(value.toString()));
+  watcher.on('error', (error) => fail(`etcd watch of ${key} failed: ${error.message}`, error));
+  signal.addEventListener('abort', () => void watcher.cancel().catch(() => {}), { once: true });
+}
+
 /** Grants a lease and keeps it alive. Losing the lease ends the session. */
 export async function grantAndKeepAliveEtcdLease(
   { client, fail, signal }: EtcdSession,

@@ -64,6 +64,12 @@ export class RouterConfiguration {
       : this.#reload(running, config, before);
   }
 
+  /** Reloads the current config. The old process closes each keep-alive connection after its next response. */
+  async reload(): Promise<void> {
+    const config = this.read() ?? '';
+    await this.#reload(await this.#running(), config, config);
+  }
+
   #hasManyRemovedServers({ current }: HaproxyState): boolean {
     const gone = [...(current?.servers.values() ?? [])].filter(({ isOut }) => isOut).length;
     return gone > MAX_REMOVED_SERVERS && Date.now() - this.changedAt > QUIET_MS;

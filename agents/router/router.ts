@@ -8,6 +8,7 @@ import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.
 import {
   grantAndKeepAliveEtcdLease,
   runEtcdSessions,
+  watchKey,
   watchPrefixes,
   type EtcdSession,
   type EtcdSessionOptions,
@@ -59,6 +60,11 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     const router = new Router(options, configuration, drained, session, lease);
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, prefixesOf(options), trigger.fire);
+    await watchKey(session, options.key, (report) => {
+      if (!report.includes('"reconnect":true')) return;
+      router.mustReconnect = true;
+      trigger.fire();
+    });
     await runReconcileLoop({ trigger, signal: session.signal, everyMs, isPaced: true }, () => router.round());
   });
 }
@@ -73,6 +79,8 @@ class Router {
   readonly #drained: DrainTracker;
   readonly #session: EtcdSession;
   readonly #lease: Lease;
+  /** Set if the next round must make the clients of keep-alive connections connect again. */
+  mustReconnect = false;
   #reported = '';
   /** The config that HAProxy rejected. It is not retried until the desired config changes. */
   #rejected: { readonly config: string; readonly error: string } | undefined;
@@ -98,6 +106,10 @@ class Router {
 
   /** Loads changes and reports the status. Returns when to run again. */
   async round(): Promise<number | undefined> {
+    if (this.mustReconnect) {
+      this.mustReconnect = false;
+      await this.#configuration.reload();
+    }
     const { https, metrics } = this.#options;
     const input = await readRouterInput(this.#session.client, prefixesOf(this.#options));
     const config = await this.#desiredConfig(

@@ -96,6 +96,8 @@ export const routerReportSchema = z.object({
   error: z.string().optional(),
   /** Service ports that another program on the border has bound. Everything else is routed. */
   taken: z.array(port).readonly().optional(),
+  /** Set by an operation, not by the router: asks it to close each keep-alive connection after its next response. */
+  reconnect: z.literal(true).optional(),
 });
 export type RouterReport = z.infer<typeof routerReportSchema>;
 

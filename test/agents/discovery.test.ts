@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { RouterConfiguration } from '../../agents/router/configuration.ts';
 import { readServiceRouting } from '../../activities/service/routing.ts';
+import { routerMutations } from '../../activities/service/router-mutations.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
@@ -442,6 +443,40 @@ suite('discovery', { timeout: 240_000 }, () => {
     silent.socket.destroy();
     reused.socket.destroy();
     one.die();
+  });
+
+  test('on request, a router closes a keep-alive connection after its next response, and only once', async () => {
+    used.push('web');
+    await define('web');
+    const one = await TestInstance.start('one', '127.0.1.1');
+    await register('a', 'web', 1, one.address);
+    await routed('web', [1]);
+    const socket = connect(border.httpPort, '127.0.0.1');
+    const ask = async () => {
+      socket.write('GET / HTTP/1.1\r\nHost: web.x\r\n\r\n');
+      return String((await once(socket, 'data'))[0]);
+    };
+    const pid = async () =>
+      (await border.process.loadedWithin(5_000, ({ current }) => !!current)).current?.pid;
+    const reconnect = (machine: string) =>
+      inActivity(() => routerMutations(rootAccess)['router.reconnect']({ machine }));
+    try {
+      await reconnect('border-7');
+      await sleep(500);
+      assert.doesNotMatch(await ask(), /connection: close/i);
+      const before = await pid();
+      await reconnect('border-0');
+      const reloaded = await eventually(
+        async () => ((await pid()) === before ? undefined : pid()),
+        'a reload',
+      );
+      await sleep(1_000);
+      assert.match(await ask(), /200 OK[\s\S]*connection: close/i);
+      assert.equal(await pid(), reloaded);
+    } finally {
+      socket.destroy();
+      one.die();
+    }
   });
 
   test('a router does not repeat its report while a long-lived connection stays open', async () => {

@@ -114,6 +114,7 @@ export const defaultResponses: Responses = {
   'etcd.defragment': () => ({ sizeBytes: 2 ** 20, usedBytes: 2 ** 20, quotaBytes: 2 ** 31 }),
   'etcd.disarm': nothing,
   'etcd.remove': nothing,
+  'router.reconnect': nothing,
 
   'pki.advance': () => ({}),
   'pki.deliver': nothing,

@@ -2,7 +2,7 @@
  * Moves traffic to and from a border through the zone's public DNS records and load balancer, and registers borders in
  * service discovery. A border receives traffic only while its router responds.
  */
-import { ApplicationFailure, sleep } from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, patched, sleep, TemporalFailure } from '@temporalio/workflow';
 import { borderKey } from '../../domain/discovery/keys.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { resolveOutputs, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
@@ -19,6 +19,7 @@ import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { scheduleMutation } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { StepRecorder } from '../runtime/steps.ts';
 import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
@@ -62,7 +63,8 @@ export async function addBorderToTraffic(
 /**
  * Removes a border from the zone's public DNS records and load balancer.
  *
- * @param isAlive true if the border still serves clients that cached its address; then this also waits out the DNS TTL
+ * @param isAlive true if the border still serves clients that cached its address; then this also waits out the DNS TTL,
+ *   and moves keep-alive connections to the other borders
  */
 export async function removeBorderFromTraffic(
   operation: Operation,
@@ -79,6 +81,29 @@ export async function removeBorderFromTraffic(
   await operation.status.whileWaiting({ what, until, then: 'the machine is removed' }, () =>
     sleep(ms, { summary: what }),
   );
+  if (patched(CLOSES_KEEP_ALIVE)) await closeKeepAliveConnections(operation, border);
+}
+
+/** Patch id. Older runs terminate a border with its keep-alive connections open, which resets them. */
+const CLOSES_KEEP_ALIVE = 'closes-keep-alive-connections';
+
+/** HAProxy's `timeout http-keep-alive`, and time for the reload. */
+const KEEP_ALIVE_MS = 12_000;
+
+/** Makes the border's HTTP clients connect again. Skipped if the borders are too old for that, or etcd is down. */
+async function closeKeepAliveConnections(
+  operation: Operation,
+  { zone, machine }: BorderIdentity,
+): Promise<void> {
+  const summary = `closing the keep-alive connections of ${machine}`;
+  const options = { scheduleToCloseTimeout: '20 seconds', retry: { maximumAttempts: 3 }, summary } as const;
+  try {
+    await scheduleMutation['router.reconnect']({ machine }, operation, options, zone);
+  } catch (error) {
+    if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
+    return;
+  }
+  await sleep(KEEP_ALIVE_MS, { summary });
 }
 
 /** Adds or removes a border in the load balancer and public DNS. Returns the new records, or `undefined` if unchanged. */

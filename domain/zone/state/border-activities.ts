@@ -48,6 +48,7 @@ const CHANGES: readonly Change[] = [
   {
     release: '0.3.0',
     added: [
+      'apis.removed',
       'cluster.bootstrap',
       'etcd.defragment',
       'etcd.disarm',
@@ -61,6 +62,7 @@ const CHANGES: readonly Change[] = [
       'pki.restartPods',
       'resources.apply',
       'resources.ready',
+      'router.reconnect',
       'secrets.probe',
       'secrets.rewrite',
       'services.answer',

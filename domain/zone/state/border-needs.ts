@@ -42,7 +42,7 @@ const ROLLING = [
  * `cluster.watch` is only called where it has already succeeded, and `restored.*` run on the new border.
  */
 const REPLACING_BORDER: BorderRequirements = {
-  optional: ['cluster.watch', 'restored.add', 'restored.forget'],
+  optional: ['cluster.watch', 'restored.add', 'restored.forget', 'router.reconnect'],
 };
 
 /** What each operation requires of a zone's borders. An operation that is not listed works with every release. */
@@ -60,7 +60,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     fenced: true,
     activities: [...REMOVING, ...activityNamesForResourceKinds('node-labels'), 'node.labels'],
     // `resources.*` are called only after the borders have an image that serves them.
-    optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready'],
+    optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready', 'router.reconnect'],
   },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },
@@ -73,7 +73,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   },
   EtcdBackupRestore: { optional: ['etcd.usage'] },
   NodeJoin: { fenced: true },
-  NodeRemove: { fenced: true, activities: REMOVING },
+  NodeRemove: { fenced: true, activities: REMOVING, optional: ['router.reconnect'] },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING },
