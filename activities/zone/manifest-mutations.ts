@@ -16,6 +16,10 @@ import {
   type ZoneManifest,
   type ZoneState,
 } from '../../domain/zone/state/manifest.ts';
+import {
+  withUpgradedKubernetes,
+  type NewKubernetesVersion,
+} from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import {
@@ -118,6 +122,11 @@ export const manifestMutations = (
           ...(record ? withSettingsRecord(manifest, record) : withSettingsFinished(manifest)),
           updatedAt: input.at,
         })),
+    ),
+
+    /** Records the zone's new Kubernetes version and its image. */
+    'manifest.upgrade': asActivity('write the manifest', (input: ManifestChange & NewKubernetesVersion) =>
+      change(input, (manifest) => ({ ...withUpgradedKubernetes(manifest, input), updatedAt: input.at })),
     ),
 
     /** Records the result of a migration in the manifest. */

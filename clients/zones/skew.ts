@@ -16,26 +16,29 @@ import { imageKubernetesVersions } from '../images/source-image.ts';
  */
 export async function assertVersionSkew(
   aws: Pick<AwsClients, 'ec2'>,
-  { zone, imageId, made }: ZoneManifest,
+  { zone, imageId: zoneImageId, made }: ZoneManifest,
   plans: readonly JoinPlan[],
   known?: string,
 ): Promise<void> {
+  // An update replaces all directors before the first worker node joins.
+  const [first] = (['director', 'worker'] as const).flatMap((role) =>
+    plans.filter(({ machine }) => machine.role === role),
+  );
+  if (first === undefined) return;
+  // During an unfinished upgrade, a worker node does not boot the zone's image.
+  const { imageId } = first;
   const others = made.flatMap(({ kind, step, plan }) => {
     const image = kind === 'instance' ? (plan as PlanOf<'instance'>).imageId : imageId;
     return image === imageId ? [] : [{ machine: step.split('/')[1] ?? '', image }];
   });
   if (others.length === 0) return;
   const versions = await imageKubernetesVersions(aws, [imageId, ...others.map(({ image }) => image)]);
-  const version = known ?? versions.get(imageId);
+  const version = (imageId === zoneImageId ? known : undefined) ?? versions.get(imageId);
   if (version === undefined) return;
   const running = Object.fromEntries(
     others.map(({ machine, image }) => [machine, versions.get(image) ?? version]),
   );
-  // An update replaces all directors before the first worker node joins.
-  const role = (['director', 'worker'] as const).find((one) =>
-    plans.some(({ machine }) => machine.role === one),
-  );
-  const expected = role && versionSkewProblem(role, version, running);
+  const expected = versionSkewProblem(first.machine.role, version, running);
   if (expected !== undefined)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected }]);
 }

@@ -21,6 +21,7 @@ import {
   withZoneState,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
+import { withUpgradedKubernetes } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
@@ -80,6 +81,8 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
   'manifest.rotation': (input, world) =>
     change(world, input.operation, (manifest) => withRotationProgress(manifest, input)),
+  'manifest.upgrade': (input, world) =>
+    change(world, input.operation, (manifest) => withUpgradedKubernetes(manifest, input)),
   'manifest.migrate': (input, world) =>
     change(world, input.operation, (manifest) =>
       withMigrationResult(withSettings(manifest, { temporal: input.temporal }), input),

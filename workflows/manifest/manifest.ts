@@ -9,6 +9,7 @@ import {
   type MigrationResult,
   type ZoneState,
 } from '../../domain/zone/state/manifest.ts';
+import type { NewKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
 import { waitUntilResourceReady } from '../runtime/readiness.ts';
@@ -32,6 +33,8 @@ export interface ManifestEditor extends StepRecorder {
   hold(): Promise<void>;
   /** Records the zone's new spec and image. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
+  /** Records the zone's new Kubernetes version, despite a pause or an abort: a director already runs it. */
+  recordKubernetesUpgrade(upgraded: NewKubernetesVersion): Promise<void>;
   /** Records the image that new machines will boot, and how new borders will connect to Temporal. */
   migrate(migrated: MigrationResult): Promise<void>;
   /** Records the progress of turning on the encryption of Secrets. */
@@ -105,6 +108,11 @@ export function createManifestEditor(
     },
     specify: (spec, imageId) =>
       operation.mutate['manifest.specify']({ ...change(), spec, imageId }, 'recording the new zone spec'),
+    recordKubernetesUpgrade: (upgraded) =>
+      operation.mutateNonCancellable['manifest.upgrade'](
+        { ...change(), ...upgraded },
+        `recording Kubernetes ${upgraded.version}`,
+      ),
     migrate: (migrated) =>
       operation.mutate['manifest.migrate']({ ...change(), ...migrated }, 'recording the migration'),
     recordSecretsEncryption: (secretsEncryption) =>

@@ -29,6 +29,7 @@ import {
 import { borderAddressSteps } from '../steps/network-steps.ts';
 import { withKubernetesNodeStep } from '../steps/node-step.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
+import { softwareOfJoiningMachine } from '../state/kubernetes-versions.ts';
 import { requireExistingResources } from '../state/used-by.ts';
 
 /** The roles of machines that can be added to an existing zone. */
@@ -78,7 +79,8 @@ export interface JoinSteps {
  */
 export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf: RenderUserData): JoinSteps {
   assertZoneActive(about);
-  const { spec, facts, zone } = about;
+  const { facts, zone } = about;
+  const { spec, imageId } = softwareOfJoiningMachine(about, request);
   if (facts === undefined) {
     throw new ZonewrightError(
       'Conflict',
@@ -95,7 +97,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
       ? placed
       : { ...placed, labels: inheritLabels(request.labels, placed.labels) };
   const others = about.machines.flatMap((name) => parseMachineName(name) ?? []);
-  const layout = zoneLayoutWithMachines(spec, { ...facts, imageId: about.imageId }, [
+  const layout = zoneLayoutWithMachines(spec, { ...facts, imageId }, [
     ...others
       .filter((one) => one.role !== 'worker')
       .map((one) => planExistingMachine(about, one.role, one.slot)),

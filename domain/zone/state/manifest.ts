@@ -11,6 +11,11 @@ import { pendingResourcesSchema } from '../kubernetes/resource-changes.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
 import type { ZonePlan } from '../operations/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
+import {
+  directorOnEarlierMinor,
+  kubernetesUpgradeSchema,
+  type MachineKubernetesVersion,
+} from './kubernetes-versions.ts';
 
 /**
  * One resource of a zone and its owner, with enough detail to describe and delete it without the plan. The entry is
@@ -81,6 +86,8 @@ export const zoneManifestSchema = z.object({
   rotation: rotationSchema.optional(),
   /** When each stored key was last rotated. A restore updates what an older backup holds of these keys. */
   rotatedAt: rotatedAtSchema.optional(),
+  /** The last change of `kubernetes.version`. Absent if there has been none. */
+  kubernetesUpgrade: kubernetesUpgradeSchema.optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
   state: z.enum(ZONE_STATES),
@@ -212,10 +219,15 @@ export const machineNames = ({ made }: Pick<ZoneManifest, 'made'>): string[] =>
 export type ZoneOverview = Pick<
   ZoneManifest,
   'zone' | 'environment' | 'domain' | 'state' | 'imageId' | 'spec' | 'facts' | 'operation' | 'createdAt'
-> & { readonly machines: readonly string[] };
+> & {
+  readonly machines: readonly string[];
+  /** A director that an unfinished upgrade has left on the previous minor version of Kubernetes. */
+  readonly earlierDirector?: MachineKubernetesVersion;
+};
 
 export function zoneOverview(manifest: ZoneManifest): ZoneOverview {
   const { zone, environment, domain, state, imageId, spec, facts, operation, createdAt } = manifest;
+  const earlierDirector = directorOnEarlierMinor(manifest);
   return {
     zone,
     environment,
@@ -227,6 +239,7 @@ export function zoneOverview(manifest: ZoneManifest): ZoneOverview {
     ...(facts === undefined ? {} : { facts }),
     ...(operation === undefined ? {} : { operation }),
     machines: machineNames(manifest),
+    ...(earlierDirector && { earlierDirector }),
   };
 }
 
