@@ -34,6 +34,7 @@ import { onlyDirector, planRestore } from './zone/operations/restore.ts';
 import { assertDirectorLost } from './zone/operations/restore-checks.ts';
 import type { ControlPlaneState } from './zone/state/control-plane.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
+import { assertImageFitsUpdate } from './zone/operations/upgrade-kubernetes.ts';
 import { planUpgrade } from './upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
 import { planRotation } from './rotate-keys.ts';
@@ -49,7 +50,7 @@ interface BakeInfo {
 /** Renders user data for each kind of machine. Injected, because `domain/` must not import `machine/`. */
 export interface UserData {
   readonly node: RenderUserData;
-  readonly builder: (baked: BakeInfo & { readonly archiveSha256: string }) => string;
+  readonly builder: (baked: BakeInfo & { readonly archiveSha256: string; readonly upgrade?: true }) => string;
   readonly tester: (baked: BakeInfo) => string;
 }
 
@@ -108,7 +109,11 @@ export const planners = {
       bucket,
       availabilityZone,
       userData: {
-        builder: userData.builder({ ...baked, archiveSha256 }),
+        builder: userData.builder({
+          ...baked,
+          archiveSha256,
+          ...(content.securityUpdates && { upgrade: true }),
+        }),
         tester: userData.tester(baked),
       },
       access: { read: [recipeArchiveKey(digest)], write: [`${bakePrefix(id)}*`] },
@@ -136,6 +141,7 @@ export const planners = {
     const manifest = await sources.manifest(zone);
     const plan = planUpdate(manifest, request, userData.node);
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
+    if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
     return { ...plan, outline: summarizeUpdatePlan(plan) };
   },
 

@@ -16,6 +16,7 @@ import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/zone/operatio
 import type { MachineChange } from '../pictures/plan.ts';
 import { formatQuotaUsage, type QuotaUsage } from '../quotas.ts';
 import { formatTable } from '../terminal/output.ts';
+import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
@@ -24,6 +25,8 @@ export interface UpdateImpact {
   readonly quotas: readonly QuotaUsage[];
   /** Services that run on machines that will be drained. */
   readonly services: readonly string[];
+  /** The uses of APIs that the new Kubernetes version removes. Only set if the update starts a minor upgrade. */
+  readonly removedApis?: RemovedApiReport | undefined;
 }
 
 const ENCRYPTION_LINES: readonly string[] = [
@@ -35,7 +38,7 @@ const ENCRYPTION_LINES: readonly string[] = [
 export function updatePlanText(
   plan: UpdatePlan,
   manifest: ZoneManifest,
-  { costs, quotas, services }: UpdateImpact,
+  { costs, quotas, services, removedApis }: UpdateImpact,
   settings: readonly string[] = [],
 ): string {
   const { domain, hash, rules, moves } = plan;
@@ -60,6 +63,7 @@ export function updatePlanText(
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
+    ...kubernetesUpgradeLines(plan, manifest, removedApis),
     ...(plan.encryption === undefined ? [] : ENCRYPTION_LINES),
     ...(quotas.length === 0 ? [] : [`quota usage with the new machines: ${formatQuotaUsage(quotas)}`]),
     ...(services.length === 0 ? [] : [`services on drained machines: ${services.join(', ')}`]),

@@ -1,8 +1,10 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { withKubernetesDefaults, withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -29,12 +31,20 @@ import {
 import { prepareSettingsUpdate, type PreparedSettings, type SettingsOptions } from './update-settings.ts';
 import { settingsPlanLines } from './update-settings-text.ts';
 import { assertEtcdQuotaApplies } from './etcd-quota.ts';
+import { assertImageVersionsFit, assertVersionCanChange, findRemovedApiUses } from './kubernetes-upgrade.ts';
+
+export interface UpdateOptions extends SettingsOptions {
+  /** Also move to the image that the zone's recipe currently builds. */
+  readonly image?: boolean;
+  /** Like `image`, but bakes it again with the distribution's security updates. */
+  readonly securityUpdates?: boolean;
+}
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepareUpdateZone(
   sources: RequestDependencies,
   zoneFile: UserDocument,
-  { image = false, ...options }: SettingsOptions & { readonly image?: boolean } = {},
+  { image = false, securityUpdates = false, ...options }: UpdateOptions = {},
 ): Promise<OperationRequest<'UpdateZone'>> {
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
@@ -45,10 +55,12 @@ export async function prepareUpdateZone(
     prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress),
     manifest.spec.kubernetes,
   );
+  assertVersionCanChange(manifest, given, file);
+  if (securityUpdates) assertImageIsFromRecipe(given, file);
   await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
   // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
   // would otherwise replace every machine.
-  const keepsImage = !image && isEqualJson(given.image, manifest.spec.image);
+  const keepsImage = !image && !securityUpdates && namesSameImage(given, manifest.spec);
   const settings = await prepareSettingsUpdate(
     sources,
     manifest,
@@ -61,11 +73,16 @@ export async function prepareUpdateZone(
     const found =
       keepsImage && !settings.needsImage
         ? undefined
-        : await resolveZoneImage(context, aws, { ...read, spec }, file, { resolveTool, onProgress });
+        : await resolveZoneImage(context, aws, { ...read, spec }, file, {
+            resolveTool,
+            onProgress,
+            securityUpdates,
+          });
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
     const planned = (id: string) =>
       planUpdate(manifest, { ...settings.request, spec, imageId: id }, nodeUserData);
     const update = planned(imageId);
+    if (found !== undefined) await assertImageVersionsFit(aws, manifest, { spec, imageId }, found.bake);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
     await assertImageAndInstanceTypesAvailable(
@@ -78,6 +95,7 @@ export async function prepareUpdateZone(
       costs: costsBeforeAndAfterUpdate(update, manifest, prices),
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
+      removedApis: await findRemovedApiUses(sources, aws, manifest, update),
     };
     const provide = async () => {
       await settings.provide();
@@ -98,6 +116,17 @@ export async function prepareUpdateZone(
     const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
+}
+
+/** A recipe yields another image for each Kubernetes version. */
+const namesSameImage = (one: ZoneSpec, other: ZoneSpec): boolean =>
+  isEqualJson(one.image, other.image) && one.kubernetes.version === other.kubernetes.version;
+
+function assertImageIsFromRecipe({ image }: ZoneSpec, file: string): void {
+  if (image.recipe !== undefined) return;
+  const expected =
+    'a "recipe", which --security-updates bakes again; or run "zonewright image bake RECIPE --security-updates" and put the new image\'s id here';
+  throw new InvalidInput(file, [{ path: 'image', value: image, expected }]);
 }
 
 /**

@@ -58,6 +58,8 @@ export interface PreparedZone {
 export interface PrepareZoneOptions {
   readonly resolveTool: ToolResolver;
   readonly onProgress?: (what: string) => void;
+  /** Bake the zone's recipe again, with the distribution's security updates. */
+  readonly securityUpdates?: boolean;
 }
 
 /**
@@ -205,6 +207,7 @@ export async function resolveZoneImage(
     folder: recipeFolder ?? '',
     resolveTool,
     kubernetes: spec.kubernetes.version,
+    securityUpdates: options.securityUpdates,
     extras: IMAGE_FEATURES.filter((extra) => spec[extra]),
     ...(context.sourceImage === undefined ? {} : { defaultSource: context.sourceImage }),
     ...(onProgress === undefined ? {} : { onProgress }),

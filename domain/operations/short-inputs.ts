@@ -56,6 +56,7 @@ export const shortInputs = {
       "The type of the EC2 instance that builds the image (default: the recipe's).",
     ).optional(),
     availabilityZone: text('The availability zone of the EC2 instance that builds the image.').optional(),
+    securityUpdates: flag("Apply the distribution's security updates, even if the image is already baked."),
   }),
 
   CreateZone: z.strictObject(zoneDocument),
@@ -69,6 +70,7 @@ export const shortInputs = {
       .min(1)
       .optional()
       .describe('Apply these entries of `resources` even if they seem unchanged.'),
+    securityUpdates: flag("Like `image`, but bake it again with the distribution's security updates."),
   }),
   UpgradeZone: z.strictObject({
     zone: text('The name of the zone to replace.'),

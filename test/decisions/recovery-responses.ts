@@ -1,3 +1,5 @@
+import { KUBERNETES_TAG } from '../../domain/image/plan.ts';
+import type { Tags } from '../../domain/zone/state/releases.ts';
 import type { PlanSources } from '../../domain/planners.ts';
 import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { backupDocuments, PROOF_KEY, storeWith } from '../domain/recovery-fixture.ts';
@@ -25,6 +27,9 @@ export const recoveryResponses: Pick<Responses, RecoveryActivity> = {
   'services.answer': nothing,
 };
 
+export const IMAGE_OF_1_36 = 'ami-0136';
+const IMAGE_TAGS: Readonly<Record<string, Tags>> = { [IMAGE_OF_1_36]: { [KUBERNETES_TAG]: '1.36' } };
+
 /** The world's zone has one backup, with the services that run now. */
 export const recoverySources = (
   world: World,
@@ -35,5 +40,5 @@ export const recoverySources = (
     return readRecoverySource(storeWith(world.backups === 'proven' ? documents : unproven), name, Date.now());
   },
   zones: async () => [manifestOf(world)],
-  imageTags: async () => ({}),
+  imageTags: async (id) => IMAGE_TAGS[id] ?? {},
 });

@@ -2,6 +2,7 @@
  * UpdateZone: makes a zone match its zone file.
  *
  * 1. Back up etcd, if the plan says so.
+ *    If the Kubernetes version changes, replace the first director next: see `manifest/upgrade-kubernetes.ts`.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
  * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
@@ -31,6 +32,7 @@ import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
+import { setWayBackAfterUpgrade, upgradeFirstDirector } from '../manifest/upgrade-kubernetes.ts';
 import { applyBackupsChange } from '../manifest/backup-settings.ts';
 
 export interface UpdateZoneResult {
@@ -53,6 +55,7 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   runOperation(operations.UpdateZone, raw, async (operation, input) => {
     const { outline, done, labelled } =
       (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
+    if (outline.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, outline.kubernetes);
     if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
     const { moves } = outline;
     for (let at = done; at < moves.length;) {
@@ -82,18 +85,23 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const outline = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
   await obtainPlanApproval(operation, outline.hash, `update ${outline.domain} to match its zone file`);
-  const { zone, bucket } = input;
-  if (outline.backsUp) {
-    const id = `backup-${zone}-before-update`;
-    await runChildOperation(operation, {
-      type: 'EtcdBackupRestore',
-      id,
-      what: 'back up etcd',
-      input: { zone, bucket },
-    });
-  }
+  const backup = outline.backsUp ? await backUpEtcd(operation, input) : undefined;
   if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
-  return { outline, done: 0, labelled: 0 };
+  if (outline.kubernetes?.firstMoves === undefined) return { outline, done: 0, labelled: 0 };
+  const kubernetes = { ...outline.kubernetes, backup };
+  await upgradeFirstDirector(operation, input, kubernetes, (at) => runMove(operation, input, at));
+  return { outline: { ...outline, kubernetes }, done: outline.kubernetes.firstMoves, labelled: 0 };
+}
+
+/** Takes and proves a backup, and returns its name. */
+async function backUpEtcd(operation: Operation, { zone, bucket }: Input): Promise<string> {
+  const result = await runChildOperation(operation, {
+    type: 'EtcdBackupRestore',
+    id: `backup-${zone}-before-update`,
+    what: 'back up etcd',
+    input: { zone, bucket },
+  });
+  return (result as { readonly backup: string }).backup;
 }
 
 /**
@@ -108,11 +116,12 @@ async function changeInPlace(
 ): Promise<void> {
   const { zone, environment } = input;
   const { tags, labels = 0 } = outline;
+  const done = outline.kubernetes?.firstMoves ?? 0;
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
     if (at > labelled && isHistoryLong())
-      await continueAsNewIfHistoryIsLong(operation, { outline, done: 0, labelled: at } satisfies Checkpoint);
+      await continueAsNewIfHistoryIsLong(operation, { outline, done, labelled: at } satisfies Checkpoint);
     await relabelNode(operation, manifest, await readPlanItem(operation, 'UpdateZone', 'labels', at));
   }
   if (tags !== undefined)

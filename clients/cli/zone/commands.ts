@@ -1,7 +1,7 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
-import type { SettingsOptions } from '../../requests/update-settings.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { HostScriptOptions } from '../../requests/host-script.ts';
+import type { UpdateOptions } from '../../requests/update-zone.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
@@ -113,6 +113,7 @@ export function addZoneCommands(program: CliCommand): void {
         '--image',
         "also move the machines to the image that the zone's recipe currently builds (default: keep the current image)",
       )
+      .option('--security-updates', "like --image, but bake the image again with the distribution's security updates")
       .addOption(bootLogOption())
       .option(
         '--zone-proxy',
@@ -123,7 +124,7 @@ export function addZoneCommands(program: CliCommand): void {
       .example('zone update zone.yaml --plan', 'Preview the changes')
       .example('zone update zone.yaml --image', 'Apply the changes and move to a new image')
       .example('zone update zone.yaml --zone-proxy', 'Follow the zone proxy to a new address or CA'),
-    async (sources, file: string, options: SettingsOptions & { readonly image?: true }) =>
+    async (sources, file: string, options: UpdateOptions) =>
       (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
 

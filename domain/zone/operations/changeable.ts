@@ -19,6 +19,7 @@ const CHANGEABLE: readonly string[] = [
   'selfReplace',
   'backups',
   'image',
+  'kubernetes.version',
   ...MACHINE_KEYS.flatMap((key) => [`border.${key}`, `director.${key}`] as const),
   'director.etcdQuotaGib',
   'border.publicPorts',

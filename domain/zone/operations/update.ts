@@ -50,6 +50,11 @@ import {
   type SettingsPlan,
 } from './update-settings.ts';
 import { planDirectorOrBorderChanges, type PlannedMachineChange } from './update-core.ts';
+import {
+  planKubernetesUpgrade,
+  versionChangeIssues,
+  type KubernetesUpgradePlan,
+} from './upgrade-kubernetes.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -247,6 +252,8 @@ export interface UpdatePlan {
   readonly encryption?: SecretsEncryptionPlan | undefined;
   /** The old and new `backups` section. Absent if it has not changed. */
   readonly backups?: BackupsChange | undefined;
+  /** Set if the update changes `kubernetes.version`, or finishes doing so. */
+  readonly kubernetes?: KubernetesUpgradePlan | undefined;
   /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
@@ -254,7 +261,7 @@ export interface UpdatePlan {
 /** A summary of the plan that fits into a workflow history for a zone of any size. */
 export interface ZoneUpdatePlanSummary extends Pick<
   UpdatePlan,
-  'domain' | 'hash' | 'watch' | 'backups' | 'tags' | 'encryptSecrets' | 'encryption'
+  'domain' | 'hash' | 'watch' | 'backups' | 'tags' | 'encryptSecrets' | 'encryption' | 'kubernetes'
 > {
   /** Number of nodes whose labels change. Absent in plans of earlier releases. */
   readonly labels?: number;
@@ -290,6 +297,7 @@ export function planUpdate(
     ...encryptionTurnedOffIssues(manifest, spec),
     ...unchangeableIssues(zone, manifest.spec, spec),
     ...directorSlotIssues(manifest.spec, spec),
+    ...versionChangeIssues(manifest, spec),
   ];
   if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
   assertUpdateLeavesGenesisHost(manifest, { spec, imageId });
@@ -308,7 +316,9 @@ export function planUpdate(
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
   const encryption = planSecretsEncryption(manifest, spec);
   const withKey = [...then.made, ...(encryption?.key ?? []).map((step) => placeholderEntry(manifest, step))];
-  const directors = planDirectorOrBorderChanges({ ...next, made: withKey }, 'director', userDataOf);
+  // Without `kubernetesUpgrade`, worker nodes get the new image: by their turn, every director has it.
+  const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
+  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf);
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   assertBordersReconnectFirst(next, moves, labels.length > 0);
@@ -320,6 +330,7 @@ export function planUpdate(
     canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption, settings }),
   );
   const { encryptSecrets } = spec.kubernetes;
+  const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   return {
     zone,
     domain,
@@ -332,6 +343,7 @@ export function planUpdate(
     backups,
     encryptSecrets,
     encryption,
+    kubernetes,
     hash,
   };
 }
@@ -359,6 +371,7 @@ export const summarizeUpdatePlan = ({
   encryptSecrets,
   encryption,
   backups,
+  kubernetes,
 }: UpdatePlan): ZoneUpdatePlanSummary => ({
   domain,
   hash,
@@ -367,6 +380,7 @@ export const summarizeUpdatePlan = ({
   tags,
   encryptSecrets,
   encryption,
+  kubernetes,
   rules: rules.length,
   labels: labels.length,
   changesSettings: settings && true,

@@ -103,7 +103,8 @@ const image = z
 const kubernetes = z
   .strictObject({
     version: supportedKubernetesVersion.meta({
-      description: 'Kubernetes version, e.g. "1.36.3". The image must have the same minor version.',
+      description:
+        'Kubernetes version, e.g. "1.36.3". The image must have the same minor version. "zone update" changes it in place, by at most one minor version.',
     }),
     podCidr: privateCidrSchema(8, 24, '10.64.0.0/16').meta({
       description: 'Private CIDR block for pods, /8 to /24. Each worker node gets a /24 of it.',

@@ -1,7 +1,7 @@
 /** The Kubernetes versions that new zones support, and the versions of the other cluster components. */
 
-/** The Kubernetes minor versions that new zones can use, with any patch release. Existing zones are not checked. */
-const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
+/** The Kubernetes minor versions that a zone can be created with or upgraded to, with any patch release. */
+export const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
 
 /** The Kubernetes version of an image when neither a zone file nor the recipe specifies one. */
 export const DEFAULT_KUBERNETES_VERSION = '1.36.3';

@@ -42,3 +42,22 @@ export function versionSkewProblem(
   }
   return undefined;
 }
+
+/**
+ * Returns the "expected" text of a validation error if a director with this etcd version could not join the running
+ * ones. etcd moves up one minor version at a time, and a member refuses to join a cluster of a newer version.
+ *
+ * @param running the etcd versions of the directors, by machine name. Unknown versions are not checked.
+ */
+export function etcdSkewProblem(
+  version: string | undefined,
+  running: Readonly<Record<string, string | undefined>>,
+): string | undefined {
+  for (const [machine, has] of Object.entries(running)) {
+    if (version === undefined || has === undefined) continue;
+    const next = `${has.split('.')[0]}.${minorVersionOf(has) + 1}`;
+    if (version !== has && version !== next)
+      return `an image with etcd ${has} or ${next}, not ${version}, since ${machine} has ${has}: etcd cannot skip a minor version or be downgraded`;
+  }
+  return undefined;
+}
