@@ -165,3 +165,28 @@ decisionTable({ type: 'UpdateZone', world: backedUp, input: { imageId } }, [
     check: ({ cloud }) => assert.deepEqual(cloud.world.manifest?.spec.backups, hourly),
   },
 ]);
+
+const twoBorders = activeZone({ workers: workers(2), border: { ...border, count: 2 } });
+const secondBorder = [...twoBorders.stepsBelow('machines/border-1/'), 'network/elastic-ip-border-1'];
+
+decisionTable(
+  { type: 'UpdateZone', world: twoBorders, input: { spec: zoneSpec({ workers: workers(2) }), imageId } },
+  [
+    {
+      when: 'a border is removed, after it has left DNS and closed its keep-alive connections',
+      then: 'done',
+      gone: secondBorder,
+      check: ({ cloud: { calls } }) =>
+        assert.deepEqual(
+          calls.flatMap((call) => /^(?:part\.amend|router\.reconnect|instance\.delete)/.exec(call) ?? []),
+          ['part.amend', 'router.reconnect', 'instance.delete'],
+        ),
+    },
+    {
+      when: 'a border that is removed cannot be asked to close its connections',
+      answers: { 'router.reconnect': fails('CloudRefused') },
+      then: 'done',
+      gone: secondBorder,
+    },
+  ],
+);

@@ -156,11 +156,13 @@ const isOf = (one: Owner, other: Owner): boolean =>
 /** Builds a ref that fits the kind's schema, taking values from the plan if it has them. */
 function refOf(kind: Kind, { operation, step, incarnation }: Owner, plan: Resource['plan']): Ref {
   const hash = sha256Hex([operation, step, incarnation].join());
+  // Each border has its own Elastic IP.
+  const address = `192.0.2.${1 + Number(/border-(\d)$/.exec(step)?.[1] ?? 0)}`;
   const fields = Object.entries<z.ZodType>(resources[kind].ref.shape).map(([field, type]) => {
     const text = `${field}-of-${kind}-${hash.slice(0, 8)}`;
     return [
       field,
-      plan[field] ?? (type instanceof z.ZodIPv4 ? '192.0.2.1' : type instanceof z.ZodArray ? [text] : text),
+      plan[field] ?? (type instanceof z.ZodIPv4 ? address : type instanceof z.ZodArray ? [text] : text),
     ];
   });
   const id =
