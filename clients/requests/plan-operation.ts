@@ -48,7 +48,11 @@ const PLANNERS: { readonly [T in OperationType]: Planner<T> } = {
     (await import('./create-zone.ts')).prepareCreateZone(sources, requireDocument(input, 'spec', what)),
   DestroyZone: async (sources, { zone }) =>
     (await import('./destroy-zone.ts')).prepareDestroyZone(sources, zone),
-  UpdateZone: async (sources, { image = false, securityUpdates = false, zoneProxy, reapply, ...input }, what) =>
+  UpdateZone: async (
+    sources,
+    { image = false, securityUpdates = false, zoneProxy, reapply, ...input },
+    what,
+  ) =>
     (await import('./update-zone.ts')).prepareUpdateZone(sources, requireDocument(input, 'spec', what), {
       image,
       securityUpdates,

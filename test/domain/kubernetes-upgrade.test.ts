@@ -137,6 +137,12 @@ test('an interrupted upgrade is continued where it stopped, with the backup from
   assert.equal(planTo(interrupted(/./), '1.35.1').kubernetes, undefined);
 });
 
+test('an interrupted upgrade also replaces the machines that an earlier update let keep their image', () => {
+  const before = zoneOn('1.34.3');
+  const manifest = interrupted(/director/, { ...before, keptImages: [before.imageId] });
+  assert.deepEqual(movesOf(planTo(manifest, '1.35.1')), ['+border-0-border-0', '+worker-1-worker-0']);
+});
+
 test('once all directors are upgraded, the next version can follow, and every version stays known', () => {
   const manifest = interrupted(/director/);
   assert.equal(planTo(manifest, '1.36.0', NEWER_IMAGE).kubernetes?.from, '1.35.1');

@@ -26,7 +26,6 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
   let canaries: Canaries;
   let load: LoadGenerator;
   let keptAlive: LoadGenerator;
-  let backup: string;
   before(async () => {
     await zone.create({ 'kubernetes.version': OLD, 'director.count': 3, 'border.count': 2 });
     await zone.serve(2);
@@ -40,6 +39,8 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
 
   const newFile = () => zone.file({ 'kubernetes.version': NEW });
   const readManifest = () => findActiveZone(zone.name, loadContext('sandbox'));
+  const backupBeforeUpgrade = async () =>
+    (await readManifest()).kubernetesUpgrade?.backup ?? assert.fail('no backup is recorded');
 
   /** Asks each API server and each kubelet for its version. */
   async function runningVersions() {
@@ -82,8 +83,10 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
   test('names the way back if it is aborted after the first director', async (t) => {
     const said = await abortUpgradeAt(/^machines\/director-1\/instance$/);
     t.diagnostic(said);
-    backup = (await readManifest()).kubernetesUpgrade?.backup ?? assert.fail('no backup is recorded');
-    assert.ok(said.includes(`zone create FILE --from-backup ${zone.name}/${backup}`), said);
+    assert.ok(
+      said.includes(`zone create FILE --from-backup ${zone.name}/${await backupBeforeUpgrade()}`),
+      said,
+    );
     assert.deepEqual(await runningVersions(), { directors: [OLD, NEW], kubelets: [OLD] });
     const { code, stderr } = await run('zone', 'update', zone.file({ 'kubernetes.version': OLD }), '--plan');
     assert.equal(code, 2);
@@ -115,7 +118,7 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
 
   test('leaves the backup from before it restorable, on the new version', async () => {
     await kubectl(await zone.machine('border-0'), '-n', canaries.namespace, 'delete', 'secret', 'canary');
-    await good('etcd', 'restore', zone.name, backup, ...NO_QUESTIONS);
+    await good('etcd', 'restore', zone.name, await backupBeforeUpgrade(), ...NO_QUESTIONS);
     await assertCanaries(zone, canaries);
     assert.deepEqual(await runningVersions(), { directors: [NEW, NEW, NEW], kubelets: [NEW] });
     await until('the service to answer', 120, () => assertServiceAnswers(zone).then(() => true));

@@ -113,7 +113,10 @@ export function addZoneCommands(program: CliCommand): void {
         '--image',
         "also move the machines to the image that the zone's recipe currently builds (default: keep the current image)",
       )
-      .option('--security-updates', "like --image, but bake the image again with the distribution's security updates")
+      .option(
+        '--security-updates',
+        "like --image, but bake the image again with the distribution's security updates",
+      )
       .addOption(bootLogOption())
       .option(
         '--zone-proxy',

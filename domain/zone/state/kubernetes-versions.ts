@@ -106,6 +106,8 @@ export function withUpgradedKubernetes<M extends Versioned>(
     ...manifest,
     spec: { ...withKubernetesVersion(manifest.spec, version), image },
     imageId,
+    // No machine may keep an image of the previous version.
+    keptImages: undefined,
     kubernetesUpgrade: { from, backup, earlier: Object.fromEntries(earlier) },
   };
 }
