@@ -25,6 +25,7 @@ import { bakeLogKey, bakeResultKey, bootTestResultKey } from '../../domain/image
 import { bakeResultSchema, bootTestResultSchema } from '../../domain/image/bake.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
+import { writeAptArchive } from './apt-archive.ts';
 import { BUCKET, openMetadata, openTestStore, REGION, type StandIn, type TestStore } from './stand-ins.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
@@ -38,7 +39,9 @@ const FAKES: Readonly<Record<string, string>> = {
   systemctl: 'echo "$0 $*" >> "$CALLS"; [ "$2" != broken.service ] || { echo failed; exit 3; }',
   journalctl: 'printf "exec: no such file\\nMain process exited\\n"',
   // The first update finds the package lists locked, as on a machine that has just booted.
+  // With a configuration for the test's own root, the real apt runs instead.
   'apt-get':
+    '[ ! -e "$CALLS.apt" ] || APT_CONFIG="$CALLS.apt" exec /usr/bin/apt-get "$@"; ' +
     '[ "$1" != install ] || [ ! -e "$CALLS.package" ] || . "$CALLS.package"; ' +
     'echo "$0 $*${http_proxy:+ by $http_proxy}" >> "$CALLS"; [ "$1" = update ] && mkdir "$CALLS.lists" 2>/dev/null || exit 0; echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 1 (apt-get)"; exit 100',
   'cloud-init': 'rm -rf "$ZONEWRIGHT_BAKE_ROOT"/var/lib/cloud/instance*; echo "$0 $*" >> "$CALLS"',
@@ -354,3 +357,44 @@ test('a boot test passes on an intact image, and reports each defect of a modifi
   assert.match(bad.error ?? '', /machine-id is the builder's/);
   assert.match(bad.error ?? '', /unit broken\.service: failed: exec: no such file \/ Main process exited/);
 });
+
+/** A root in which dpkg has installed version 1 of a package, and whose apt archive has version 2. */
+function makeRootWithOutdatedPackage(archive = 'archive'): string {
+  const root = makeRoot();
+  for (const folder of ['etc/apt', 'var/lib/dpkg', 'var/cache/apt/archives/partial', 'var/log/apt'])
+    mkdirSync(join(root, folder), { recursive: true });
+  const dpkg = [`--root=${root}`, `--log=${root}/var/log/dpkg.log`, '--force-not-root', '--force-bad-path'];
+  const old = writeAptArchive(join(root, 'old'), 'library', '1');
+  assert.equal(spawnSync('dpkg', [...dpkg, '--install', old]).status, 0);
+  writeAptArchive(join(root, 'archive'), 'library', '2');
+  writeFileSync(join(root, 'etc/apt/sources.list'), `deb [trusted=yes] file:${root}/${archive} ./\n`);
+  const options = dpkg.map((option) => `"${option}";`).join(' ');
+  const settings = `Dir "${root}/";\nDir::State::status "${root}/var/lib/dpkg/status";\nDPkg::Options { ${options} };\n`;
+  writeFileSync(join(root, 'calls.apt'), settings);
+  return root;
+}
+
+test(
+  'a bake upgrades a package only on request',
+  { skip: !existsSync('/usr/bin/apt-get') && 'needs apt' },
+  async () => {
+    const folder = join(home, 'plain');
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'recipe.yaml'), 'name: plain\ninstanceType: t3.small\n');
+    const { digest, archiveSha256 } = await upload(folder);
+    const bakeOn = async (root: string, bakeId: string, more: { upgrade?: true }) => {
+      await runUserData(
+        bakeUserData({ bakeId, region: REGION, bucket: BUCKET, digest, archiveSha256, ...more }),
+        root,
+      );
+      return [(await bakeResult(bakeId)).error, readFileSync(join(root, 'opt/library/version'), 'utf8')];
+    };
+    assert.deepEqual(await bakeOn(makeRootWithOutdatedPackage(), 'plain', {}), [undefined, '1']);
+    assert.deepEqual(await bakeOn(makeRootWithOutdatedPackage(), 'patched', { upgrade: true }), [
+      undefined,
+      '2',
+    ]);
+    const [error] = await bakeOn(makeRootWithOutdatedPackage('missing'), 'unreachable', { upgrade: true });
+    assert.match(error ?? '', /"apt-get update .*" ended with 100/);
+  },
+);

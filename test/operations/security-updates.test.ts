@@ -1,14 +1,14 @@
 /** Bakes on sandbox machines, whose apt finds a newer version of an installed package. The tests build on each other. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { hash, randomUUID } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { stringify } from 'yaml';
 import type { BakeResult } from '../../domain/image/bake.ts';
-import { good, run } from '../system/cli.ts';
+import { writeAptArchive } from '../machine/apt-archive.ts';
+import { good } from '../system/cli.ts';
 import { sharedSandbox } from '../zone/shared-zone.ts';
 
 const FIXED = '999-1+deb12u1';
@@ -19,22 +19,9 @@ function write(path: string, text: string): void {
   writeFileSync(join(folder, path), text);
 }
 
-/** Writes an apt archive with a new version of `less`, which the sandbox's source image has. */
-function writeArchive(): void {
-  const control = `Package: less\nVersion: ${FIXED}\nArchitecture: all\nMaintainer: none\nDescription: a fix\n`;
-  write('package/DEBIAN/control', control);
-  mkdirSync(join(folder, 'archive'));
-  execFileSync('dpkg-deb', ['--root-owner-group', '--build', 'package', 'archive/less.deb'], { cwd: folder });
-  const deb = readFileSync(join(folder, 'archive/less.deb'));
-  write(
-    'archive/Packages',
-    `${control}Filename: ./less.deb\nSize: ${deb.length}\nSHA256: ${hash('sha256', deb)}\n`,
-  );
-}
-
-/** @param archive where the builder's apt looks for packages, instead of Debian's archive */
-function writeRecipe(archive = '/srv/archive'): void {
-  write('archive/sources.list', `deb [trusted=yes] file:${archive} ./\n`);
+/** Writes a recipe whose apt knows only the archive in the recipe. */
+function writeRecipe(): void {
+  write('archive/sources.list', 'deb [trusted=yes] file:/srv/archive ./\n');
   const files = [
     { to: '/srv/archive', path: 'archive' },
     { to: '/etc/apt/apt.conf.d/99archive', path: 'apt.conf' },
@@ -47,7 +34,8 @@ suite('security updates', { timeout: 900_000 }, () => {
   const images: string[] = [];
   before(async () => {
     await sharedSandbox();
-    writeArchive();
+    // The sandbox's source image has this package.
+    writeAptArchive(join(folder, 'archive'), 'less', FIXED);
     // The comment makes the content new, even in a sandbox that has run this file before.
     const sources = 'Dir::Etc::SourceList "/srv/archive/sources.list";\nDir::Etc::SourceParts "/dev/null";';
     write('apt.conf', `// ${randomUUID()}\n${sources}\n`);
@@ -78,19 +66,5 @@ suite('security updates', { timeout: 900_000 }, () => {
     assert.partialDeepStrictEqual(await bake(), { adopted: true, imageId: images[1] });
     const { stdout } = await good('image', 'bake', folder, '--security-updates', '--plan');
     assert.match(stdout, /none yet: the image would be baked/);
-  });
-
-  test('fail the bake if apt cannot read an archive', async () => {
-    writeRecipe('/srv/missing');
-    const { code, stderr } = await run(
-      'image',
-      'bake',
-      folder,
-      '--security-updates',
-      '--on-failure',
-      'roll-back',
-    );
-    assert.equal(code, 1);
-    assert.match(stderr, /apt-get update/);
   });
 });
