@@ -12,6 +12,7 @@ import { httpsAgent } from './machines/https.ts';
 import { LOG_AGENTS } from './machines/logs.ts';
 import { MONITORING_AGENTS } from './machines/monitoring.ts';
 import { dnsServerAgent } from './machines/names.ts';
+import { networkPolicyAgent } from './machines/network-policy.ts';
 import { signInAgent } from './machines/sign-in.ts';
 import { sshdAgent } from './machines/ssh.ts';
 import { zoneWorker } from './machines/zone-worker.ts';
@@ -86,6 +87,7 @@ export const AGENTS = {
     },
   },
   credentials: credentialsAgent,
+  'network-policy': networkPolicyAgent,
   border: {
     on: ['border'],
     program: 'agents/border.ts',

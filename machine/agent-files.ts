@@ -19,11 +19,12 @@ function conditionsOf({ program, on }: Agent): readonly string[] {
 
 function unitText(agent: Agent): string {
   const { user, unit } = agent;
-  const { description, after = [], wants = [], type, service } = unit;
+  const { description, after = [], before = [], wants = [], type, service } = unit;
   const lines = [
     '[Unit]',
     `Description=${description}`,
     `After=${[NETWORK, ...after].join(' ')}`,
+    ...before.map((name) => `Before=${name}`),
     `Wants=${[NETWORK, ...wants].join(' ')}`,
     ...conditionsOf(agent).map((path) => `ConditionPathExists=${path}`),
     'StartLimitIntervalSec=0',

@@ -3,6 +3,7 @@ import type { CoreV1Api, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { PROBE_POD_LABELS } from '../../domain/network-policy/zone-traffic.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
@@ -133,7 +134,7 @@ wait $!`;
 
 /** Builds a pod that serves the nonce at `/`, and the output of nslookup at `cgi-bin/resolve?<name>`. */
 const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: number): V1Pod => ({
-  metadata: { name, labels: { app: 'zonewright-check' }, annotations: { 'zonewright.dev/nonce': nonce } },
+  metadata: { name, labels: PROBE_POD_LABELS, annotations: { 'zonewright.dev/nonce': nonce } },
   spec: {
     restartPolicy: 'Never',
     activeDeadlineSeconds: 3_600,

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { externalHostsSetting } from '../../domain/machines/host-relay.ts';
 import { monitoringSetting } from '../../domain/machines/monitoring.ts';
+import { networkPolicySetting } from '../../domain/machines/network-policy.ts';
 import type { MachineFacts } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
@@ -89,6 +90,7 @@ function expectedIdentity(manifest: ZoneManifest, step: string, plan: Plan) {
       serviceCidr,
       ...monitoringSetting(spec),
       ...externalHostsSetting(spec),
+      ...networkPolicySetting(role, spec.kubernetes),
     } satisfies MachineFacts,
   };
 }

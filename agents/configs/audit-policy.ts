@@ -1,3 +1,4 @@
+import { NETWORK_POLICY_GROUP } from '../../domain/machines/network-policy.ts';
 import { OPERATORS_GROUP } from '../../domain/machines/zone-worker.ts';
 
 const READS = ['get', 'list', 'watch'];
@@ -56,7 +57,7 @@ export const AUDIT_POLICY = {
       { level: 'None', ...who, verbs: READS },
       { level: 'None', ...who, resources: ROUTINE_WRITES },
     ]),
-    { level: 'None', userGroups: [OPERATORS_GROUP, 'system:monitoring'], verbs: READS },
+    { level: 'None', userGroups: [OPERATORS_GROUP, NETWORK_POLICY_GROUP, 'system:monitoring'], verbs: READS },
     {
       level: 'Request',
       verbs: ['create', 'update', 'patch'],

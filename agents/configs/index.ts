@@ -1,5 +1,6 @@
 import { AGENTS } from '../../domain/agents.ts';
 import { agentsForRole } from '../../domain/machines/agent.ts';
+import { NETWORK_POLICY_KUBECONFIG } from '../../domain/machines/network-policy.ts';
 import { SSH_HOST_FILES } from '../../domain/pki/authorities.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
@@ -14,6 +15,7 @@ import { clusterDnsServiceFile } from './cluster-dns.ts';
 import { containerdConfig } from './containerd.ts';
 import { egressRules } from './egress.ts';
 import { kubeconfig } from './kubeconfig.ts';
+import { networkPolicyRbacFile } from './network-policy.ts';
 import { coreDnsConfig } from './coredns.ts';
 import { resolverFiles } from './resolvers.ts';
 import { oauth2ProxyConfigFiles } from './sign-in.ts';
@@ -50,6 +52,10 @@ const AGENT_FILES: Readonly<Record<string, (input: ConfigFilesInput) => readonly
   alertmanager: ({ config, read }) => alertmanagerConfigFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
   names: ({ config, facts }) => [coreDnsConfig(config, facts)],
+  'network-policy': ({ config, profiles }) =>
+    profiles
+      .filter(({ id }) => id === 'network-policy')
+      .map((pair) => kubeconfig(NETWORK_POLICY_KUBECONFIG, config.cluster.apiEndpoint, pair)),
   'sign-in': ({ config }) => oauth2ProxyConfigFiles(config),
   ssh: (input) => sshdConfig(profile(input, SSH_HOST_FILES.id)),
   'zone-worker': (input) => [
@@ -68,6 +74,7 @@ function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
     ...apiServerConfigFiles(input.config.cluster),
     borderRolesFile(input.config),
     clusterDnsServiceFile(input.config),
+    networkPolicyRbacFile(),
     kubeconfig('/etc/kubernetes/controller-manager.kubeconfig', local, profile(input, 'controller-manager')),
     kubeconfig('/etc/kubernetes/scheduler.kubeconfig', local, profile(input, 'scheduler')),
     kubeconfig('/etc/kubernetes/bootstrap.kubeconfig', local, profile(input, 'bootstrap-admin')),

@@ -1,5 +1,6 @@
 import { parse, stringify } from 'yaml';
 import type { MachineConfig } from '../../domain/machine-config.ts';
+import { POD_BRIDGE } from '../../domain/network-policy/ruleset.ts';
 import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
@@ -96,7 +97,7 @@ export function cniConfig({ cluster }: MachineConfig): MachineFile {
     plugins: [
       {
         type: 'bridge',
-        bridge: 'pods0',
+        bridge: POD_BRIDGE,
         isGateway: true,
         ipMasq: false,
         hairpinMode: true,

@@ -11,6 +11,7 @@ import { authorityProfile, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorit
 import { nodeName } from '../../domain/pki/facts.ts';
 import { externalHostsSetting } from '../../domain/machines/host-relay.ts';
 import { monitoringSetting } from '../../domain/machines/monitoring.ts';
+import { networkPolicySetting } from '../../domain/machines/network-policy.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { enabledAgents } from '../../domain/machines/agent.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
@@ -115,6 +116,7 @@ const profilesOf = (config: MachineConfig, facts: MachineMetadata) =>
     serviceCidr: config.cluster.serviceCidr,
     ...monitoringSetting(config),
     ...externalHostsSetting(config),
+    ...networkPolicySetting(config.role, config),
   });
 
 async function obtainCertificates(

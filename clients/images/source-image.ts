@@ -3,6 +3,7 @@ import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { imageEncryptionProblem } from '../../domain/image/encryption-support.ts';
 import { imageHardeningProblem } from '../../domain/image/hardening-support.ts';
+import { imageNetworkPolicyProblem } from '../../domain/image/network-policy-support.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../domain/pagination.ts';
@@ -97,6 +98,7 @@ export async function findZoneImage(
   const { agents, kubernetes } = image;
   const expected =
     outdatedImageProblem(id, image.tags) ??
+    imageNetworkPolicyProblem(spec, id, image.tags) ??
     (spec.director.etcdQuotaGib === undefined ? undefined : imageWithoutEtcdQuotaProblem(id, image.tags)) ??
     kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??
     (spec.kubernetes.encryptSecrets ? imageEncryptionProblem(id, image.tags) : undefined) ??

@@ -181,6 +181,11 @@ const notesOn = ({
   isFirstFree,
 }: PricedZone): string =>
   [
+    ...(kubernetes.networkPolicy === undefined
+      ? [
+          'note: NetworkPolicies will not be enforced, because the image is not known to support "kubernetes.networkPolicy"\n',
+        ]
+      : []),
     ...(imageOwner === undefined || imageOwner === facts.accountId
       ? []
       : [`note: image ${imageId} belongs to account ${imageOwner}\n`]),

@@ -7,6 +7,7 @@ import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { imageEncryptsSecrets, RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
 import { imageSupportsHardening, recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
+import { imageEnforcesPolicies } from '../../domain/image/network-policy-support.ts';
 import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
@@ -80,14 +81,17 @@ export async function prepareZone(
     renderInitialResources(sources, dirname(file), helm),
   );
   const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
-  const [naming, { architecture, kubernetes: _, release, encryptsSecrets, supportsHardening, ...image }] =
-    await Promise.all([
-      checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
-      resolveZoneImage(context, aws, read, file, options),
-    ]);
+  const [
+    naming,
+    { architecture, kubernetes: _, release, lacksPolicyAgent, encryptsSecrets, supportsHardening, ...image },
+  ] = await Promise.all([
+    checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
+    resolveZoneImage(context, aws, read, file, options),
+  ]);
   const spec = withKubernetesDefaults(given, {
     encryptSecrets: encryptsSecrets || undefined,
     hardened: supportsHardening || undefined,
+    networkPolicy: lacksPolicyAgent ? undefined : true,
   });
   const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
@@ -151,6 +155,8 @@ export function assertSpecMatchesContext(
 
 type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
   ImageArchAndVersion & {
+    /** True unless the image is known to support `kubernetes.networkPolicy`, as one that is baked now does. */
+    readonly lacksPolicyAgent?: boolean;
     /** The zonewright release in the image. Absent if it is the current release or unknown. */
     readonly release?: string | undefined;
     /** Whether the image is known to support `kubernetes.encryptSecrets`. */
@@ -180,6 +186,7 @@ export async function resolveZoneImage(
         ...factsIn(found),
         imageId: id,
         imageOwner: found.owner,
+        lacksPolicyAgent: !imageEnforcesPolicies(found.tags),
         release: zonewrightVersionOfImage(found.tags),
         encryptsSecrets: imageEncryptsSecrets(found.tags),
         supportsHardening: imageSupportsHardening(found.tags),
@@ -193,6 +200,7 @@ export async function resolveZoneImage(
       return {
         ...factsIn(found),
         imageId: found.id,
+        lacksPolicyAgent: !imageEnforcesPolicies(found.tags),
         release: zonewrightVersionOfImage(found.tags),
         encryptsSecrets: imageEncryptsSecrets(found.tags),
         supportsHardening: imageSupportsHardening(found.tags),

@@ -45,6 +45,8 @@ export interface AgentUnit {
   readonly description: string;
   /** systemd `After=`, in addition to the network target. */
   readonly after?: readonly string[];
+  /** systemd `Before=`. */
+  readonly before?: readonly string[];
   /** systemd `Wants=`. */
   readonly wants?: readonly string[];
   readonly type?: 'exec' | 'notify';
@@ -116,6 +118,8 @@ export interface AgentZoneSettings {
   /** Alertmanager receivers. */
   readonly alerts?:
     readonly { readonly webhook: string; readonly severity?: string | undefined }[] | undefined;
+  /** Set if worker nodes enforce NetworkPolicies. */
+  readonly networkPolicy?: { readonly machineCidrs: string[] } | undefined;
   /** Where routers (HAProxy) run: only on borders, or on every worker node too. */
   readonly router?: 'border' | 'every-node' | undefined;
 }

@@ -21,6 +21,8 @@ export const machineFactsSchema = z.strictObject({
   monitoring: z.literal(true).optional(),
   /** Set if hosts outside EC2 can join the zone. */
   hosts: z.literal(true).optional(),
+  /** Set on a worker node that enforces NetworkPolicies. */
+  networkPolicy: z.literal(true).optional(),
 });
 export type MachineFacts = z.infer<typeof machineFactsSchema>;
 

@@ -62,6 +62,7 @@ test('only root and the zone’s Temporal worker can read the instance credentia
     'log-store',
     'member-metrics',
     'names',
+    'network-policy',
     'node-exporter',
     'node-router',
     'pod-logs',

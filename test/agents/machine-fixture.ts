@@ -179,6 +179,7 @@ export function signRequests(
     instanceId: facts.instanceId,
     privateIp: facts.privateIp,
     serviceCidr: SERVICE_CIDR,
+    networkPolicy: true,
   });
   const certificates: Record<string, string> = {};
   for (const profile of profiles) {

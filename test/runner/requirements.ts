@@ -15,7 +15,8 @@ import {
 import { absolute, type TestFile } from './files.ts';
 
 /** Unit tests that create namespaces. */
-const UNIT_TESTS_WITH_ROOT = /^test\/agents\/(alerts|api-proxy|control-plane|kept-logs)\.test\.ts$/;
+const UNIT_TESTS_WITH_ROOT =
+  /^test\/agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)\.test\.ts$/;
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
   /^test\/(sandbox\/(kernel-limits|load|metadata)|services\/hollow|system\/(bad-input|temporal-cluster))\.test\.ts$/;

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '../kubernetes/initial-resources.ts';
 
-const SERVERS = { 'k8s-app': 'kube-dns' };
+export const CLUSTER_DNS_LABELS = { 'k8s-app': 'kube-dns' };
 /** An unprivileged port, so CoreDNS needs no capabilities. */
 const targetPort = 1053;
 
@@ -8,11 +8,11 @@ const targetPort = 1053;
 export const kubeDnsService = (clusterIP: string): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'Service',
-  metadata: { name: 'kube-dns', namespace: 'kube-system', labels: SERVERS },
+  metadata: { name: 'kube-dns', namespace: 'kube-system', labels: CLUSTER_DNS_LABELS },
   spec: {
     clusterIP,
     internalTrafficPolicy: 'Local',
-    selector: SERVERS,
+    selector: CLUSTER_DNS_LABELS,
     ports: [
       { name: 'dns', port: 53, targetPort, protocol: 'UDP' },
       { name: 'dns-tcp', port: 53, targetPort, protocol: 'TCP' },

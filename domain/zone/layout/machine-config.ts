@@ -76,6 +76,9 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         monitoring: spec.monitoring,
         alerts: spec.alerts,
         router: spec.router,
+        networkPolicy: spec.kubernetes.networkPolicy
+          ? { machineCidrs: [addresses.vpcCidr, ...(spec.hosts ? [spec.hosts.cidr] : [])] }
+          : undefined,
         ...externalHostsSetting(spec),
       },
       AGENTS,

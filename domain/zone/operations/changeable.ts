@@ -28,6 +28,7 @@ const CHANGEABLE: readonly string[] = [
   'labels',
   'tags',
   'api.from',
+  'kubernetes.networkPolicy',
   'hosts.proxy',
   'hosts.packages',
   'hostVolumes',

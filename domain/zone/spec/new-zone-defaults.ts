@@ -4,7 +4,7 @@
  */
 import type { ZoneSpec } from './spec.ts';
 
-const KEYS = ['encryptSecrets', 'hardened'] as const;
+const KEYS = ['encryptSecrets', 'hardened', 'networkPolicy'] as const;
 
 type Settings = Pick<ZoneSpec['kubernetes'], (typeof KEYS)[number]>;
 

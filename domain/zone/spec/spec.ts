@@ -120,6 +120,10 @@ const kubernetes = z
       description:
         'Keep an audit log, refuse anonymous requests, limit the border’s permissions, and apply further CIS settings. Changing it replaces the directors and worker nodes. Default: true for a new zone if its image supports it, unchanged for an existing zone.',
     }),
+    networkPolicy: z.boolean().optional().meta({
+      description:
+        'Enforce NetworkPolicies. Changing it replaces the worker nodes. Default: true for a new zone if its image supports it, unchanged for an existing zone.',
+    }),
   })
   .meta({ description: 'Kubernetes version, cluster address ranges, encryption at rest and hardening.' });
 

@@ -1,6 +1,7 @@
 import type { MachineConfigInput } from '../../machine-config.ts';
 import { externalHostsSetting } from '../../machines/host-relay.ts';
 import { monitoringSetting } from '../../machines/monitoring.ts';
+import { networkPolicySetting } from '../../machines/network-policy.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../pki/authorities.ts';
 import { nodeName, type MachineRole } from '../../pki/facts.ts';
 import { SECRETS_ENCRYPTION_KEY } from '../../pki/secrets-encryption.ts';
@@ -140,6 +141,7 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
       serviceCidr: layout.addresses.serviceCidr,
       ...monitoringSetting(layout.spec),
       ...externalHostsSetting(layout.spec),
+      ...networkPolicySetting(machine.role, layout.spec.kubernetes),
     },
     ...(getsSecretsKey(layout, machine) && { encryptSecrets: true }),
   },

@@ -15,6 +15,7 @@ import {
 } from '../../../domain/machine-config.ts';
 import { certificateProfiles } from '../../../domain/machines/certificates.ts';
 import { monitoringSetting } from '../../../domain/machines/monitoring.ts';
+import { networkPolicySetting } from '../../../domain/machines/network-policy.ts';
 import { nodeName } from '../../../domain/pki/facts.ts';
 import { machineNamespaceName, namespacePath } from '../../../sandbox/network/names.ts';
 import type { Machine } from '../../system/machines.ts';
@@ -71,7 +72,8 @@ async function boot(instanceId: string): Promise<HollowNode> {
   const { UserId = '' } = await sts.send(new GetCallerIdentityCommand({}));
   const keys = zoneStoreKeysOfMachine(UserId, config.storePrefix);
   const facts = { domain, role, slot, instanceId, privateIp, serviceCidr: cluster.serviceCidr };
-  for (const { id } of certificateProfiles({ ...facts, ...monitoringSetting(config) }))
+  const settings = { ...monitoringSetting(config), ...networkPolicySetting(role, config) };
+  for (const { id } of certificateProfiles({ ...facts, ...settings }))
     await s3.send(
       new PutObjectCommand({ Bucket, Key: keys.request(id), Body: createSigningRequest(key, id) }),
     );
