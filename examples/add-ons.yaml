@@ -1,12 +1,6 @@
-# Add-ons to paste into a zone file: network policies, metrics, load balancers, EBS volumes and a dashboard.
+# Add-ons to paste into a zone file: metrics, load balancers, EBS volumes and a dashboard.
 # Copy each chart from the `charts/` folder of its project into `charts/` next to the zone file.
 resources:
-  - name: policies # https://github.com/kubernetes-sigs/kube-network-policies, v0.8.0
-    chart: charts/kube-network-policies
-    namespace: kube-system
-    values:
-      image: { tag: v0.8.0 }
-      adminNetworkPolicy: false
   - name: metrics-server # https://github.com/kubernetes-sigs/metrics-server, v0.9.0
     chart: charts/metrics-server
     namespace: kube-system

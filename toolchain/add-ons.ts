@@ -14,7 +14,6 @@ const VERSION = '1.36.2';
 /** Each program becomes the image `zonewright.dev/<name>:1`. */
 const PROGRAMS = {
   'metrics-server': 'sigs.k8s.io/metrics-server/cmd/metrics-server',
-  netpol: 'sigs.k8s.io/kube-network-policies/cmd',
   'cloud-controller': 'k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager',
   'aws-ebs-csi-driver': 'github.com/kubernetes-sigs/aws-ebs-csi-driver/cmd',
   'csi-provisioner': 'github.com/kubernetes-csi/external-provisioner/v6/cmd/csi-provisioner',
@@ -32,8 +31,7 @@ const IMAGES = {
   ...Object.fromEntries(
     Object.keys(PROGRAMS).map((name) => [
       `zonewright.dev/${name}:1`,
-      // The netpol chart passes the program name in its arguments.
-      { Env: ['PATH=/bin:/sbin'], ...(name === 'netpol' ? {} : { Entrypoint: [name] }) },
+      { Env: ['PATH=/bin:/sbin'], Entrypoint: [name] },
     ]),
   ),
   // Uses the upstream image name, so the upstream manifest applies unchanged.
@@ -44,7 +42,6 @@ const IMAGES = {
 };
 const CHARTS = [
   'sigs.k8s.io/metrics-server@v0.9.0/charts/metrics-server',
-  'sigs.k8s.io/kube-network-policies@v0.8.0/charts/kube-network-policies',
   'k8s.io/cloud-provider-aws@v1.36.2/charts/aws-cloud-controller-manager',
   'github.com/kubernetes-sigs/aws-ebs-csi-driver@v1.63.0/charts/aws-ebs-csi-driver',
 ];

@@ -18,7 +18,6 @@ spec:
     - type: Container
       defaultRequest: { cpu: 100m, memory: 128Mi }
 ---
-# Enforced only if the zone runs a network policy controller, such as the one in ../add-ons.yaml.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: only-own, namespace: web }

@@ -7,15 +7,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { runHostCommand } from '../../sandbox/network/commands.ts';
-import {
-  adminKubeconfig,
-  nsenterCommand,
-  inside,
-  kubectl,
-  withEc2,
-  type Machine,
-} from '../system/machines.ts';
+import { adminKubeconfig, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { awsProxy, good, root, until } from '../system/cli.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { sandboxAddOns, importImages, DIARY } from './add-ons.ts';
@@ -130,44 +122,12 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
 
   const fetchFromPod = (pod: string, url: string) => runKubectl(`exec ${pod} -- timeout 5 wget -qO- ${url}`);
   const addressOf = (pods: string) => waitForField(`pods ${pods}`, '.items[0].status.podIP');
-  const guardedAddresses = async () =>
-    [await addressOf('-n web -l app=closed'), await addressOf('-n dashboard')] as const;
-  /** The controller filters through an nftables queue, which some kernels do not support. */
-  const kernelCanQueue = async (): Promise<boolean> => {
-    const rule = 'table ip probe { chain probe { queue num 1; }; }';
-    const args = [...nsenterCommand(worker)[1].slice(0, 2), '--net', 'nft', '--check', rule];
-    return runHostCommand('nsenter', args).then(
-      () => true,
-      (error: unknown) => {
-        assert.match(String(error), /No such file or directory|not supported/);
-        return false;
-      },
-    );
-  };
-  const assertPoliciesHold = async () => {
-    const [closed, dashboard] = await guardedAddresses();
+
+  test("a network policy admits only pods of its namespace, and the dashboard's admits none", async () => {
+    const [closed, dashboard] = [await addressOf('-n web -l app=closed'), await addressOf('-n dashboard')];
     assert.equal(await fetchFromPod('-n web deploy/friend', `http://${closed}:8080/`), 'closed\n');
     await assert.rejects(fetchFromPod('deploy/open', `http://${closed}:8080/`), /exit code 143/);
     await assert.rejects(fetchFromPod('deploy/open', `http://${dashboard}:8080/health`), /exit code 143/);
-  };
-
-  test("a network policy admits only pods of its namespace, and the dashboard's admits none", async (t) => {
-    if (!(await kernelCanQueue()))
-      return t.skip('this kernel has no NFT_QUEUE, so network policies are NOT enforced');
-    await assertPoliciesHold();
-  });
-
-  test('the policy controller filters packets correctly when the test queues them with iptables', async (t) => {
-    if (await kernelCanQueue())
-      return t.skip('this kernel has NFT_QUEUE, so the policies were tested as installed');
-    const [closed, dashboard] = await guardedAddresses();
-    assert.equal(await fetchFromPod('deploy/open', `http://${closed}:8080/`), 'closed\n');
-    assert.match(await fetchFromPod('deploy/open', `http://${dashboard}:8080/health`), /OK/);
-    for (const address of [closed, dashboard]) {
-      const rule = `FORWARD -d ${address} -m conntrack --ctstate NEW -j NFQUEUE --queue-num 98`;
-      await inside(worker, ...`iptables -t mangle -A ${rule}`.split(' '));
-    }
-    await assertPoliciesHold();
   });
 
   test('a Service gets a working load balancer, which is not reported as drift', async () => {

@@ -23,7 +23,7 @@ export async function sandboxAddOns(domain: string, folder: string): Promise<Ini
     .replace(/zone03\.\S+/, domain)
     .replaceAll('chart: ', `chart: ${charts}/`)
     .replace('path: ', `path: ${root}/examples/`);
-  const [policies, metrics, cloud, ebs, dashboard] = parse(text).resources;
+  const [metrics, cloud, ebs, dashboard] = parse(text).resources;
   const changed = (source: InitialResourceSource, values: object) => ({
     ...source,
     values: { ...source.values, ...values },
@@ -39,7 +39,6 @@ export async function sandboxAddOns(domain: string, folder: string): Promise<Ini
     },
   });
   return [
-    changed(policies, { image: image('netpol') }),
     changed(metrics, { image: image('metrics-server') }),
     changed(cloud, { image: image('cloud-controller'), env }),
     await withoutResizer(driver, join(folder, 'ebs-csi.json')),
