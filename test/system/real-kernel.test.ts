@@ -1,6 +1,7 @@
 /**
  * Runs a worker node on its own kernel, with udev, networkd, cgroups and AppArmor as on EC2 and no sandbox workarounds.
- * With the production recipe, user data and agents, it is baked, joins, mounts its data volume, reboots and is removed.
+ * With the production recipe, user data and agents, it is baked, joins, mounts its data volume, reboots, enforces a
+ * NetworkPolicy and is removed.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -79,7 +80,9 @@ function insideNamespace(): void {
     const logMilestone = stopwatch(t);
     const config = { ...machineConfig('worker'), region: REGION, bucket: BUCKET };
     const cluster = { ...config.cluster, versions: { kubernetes: SANDBOX_KUBERNETES } };
-    vpc.serveMetadata(around.WORKER_INSTANCE, nodeUserData({ ...config, cluster, disks: ['data'] }));
+    const networkPolicy = { machineCidrs: ['172.16.0.0/23'] };
+    const machine = { ...config, cluster, disks: ['data' as const], networkPolicy };
+    vpc.serveMetadata(around.WORKER_INSTANCE, nodeUserData(machine));
     vm = await startVm(folder, disk, around.WORKER_INSTANCE);
     await director.join();
     await until(
@@ -174,6 +177,18 @@ function insideNamespace(): void {
       assert.equal(node.kubectl('get', 'pod', 'second', ...restarts), '0');
     },
   );
+
+  test('a NetworkPolicy blocks other pods, the node and the internet', { timeout: 20 * MINUTE }, async () => {
+    await node.serves('third');
+    const second = node.kubectl('get', 'pod', 'second', '-o', 'jsonpath={.status.podIP}');
+    const urls = [`${second}:8080`, `${around.WORKER}:10256/healthz`, around.INTERNET_HOST];
+    const reached = () => Promise.all(urls.map((url) => node.reaches('third', `http://${url}`)));
+    assert.deepEqual(await reached(), [true, true, true]);
+    node.kubectl('apply', '-f', join(import.meta.dirname, '../../examples/resources/default-deny.yaml'));
+    await until('the policy to take effect', 300, async () => !(await reached()).includes(true));
+    node.kubectl('delete', 'networkpolicy', 'default-deny');
+    await until('the policy to be lifted', 300, async () => !(await reached()).includes(false));
+  });
 
   test('the node is drained and removed', { timeout: 10 * MINUTE }, async () => {
     node.kubectl('drain', NODE, '--ignore-daemonsets', '--force', '--timeout=300s');

@@ -33,7 +33,9 @@ export function observeNode({ store }: SimulatedVpc, director: Director, podTime
   async function sign(lifetimeDays?: number): Promise<void> {
     assert.equal((await report()).phase, 'certificates');
     const requests = await Promise.all(
-      profileIds('worker').map(async (id) => [id, await store.get(keys.request(id))] as const),
+      [...profileIds('worker'), 'network-policy'].map(
+        async (id) => [id, await store.get(keys.request(id))] as const,
+      ),
     );
     const facts = nodeFacts(WORKER);
     const now = new Date();
@@ -65,6 +67,15 @@ export function observeNode({ store }: SimulatedVpc, director: Director, podTime
     const exec = ['--kubeconfig', director.at(ADMIN), 'exec', name, '--', ...request];
     const { stdout } = await promisify(execFile)(director.tools['kubectl'] ?? '', exec);
     assert.equal(stdout.trim(), WORKER, "outbound traffic has the node's address");
+  }
+
+  /** Whether a pod gets a response from a URL. False if its packets are dropped. */
+  async function reaches(pod: string, url: string): Promise<boolean> {
+    const script = `exec 2>/dev/null; timeout 15 wget -qO /dev/null ${url}; echo $?`;
+    const exec = ['--kubeconfig', director.at(ADMIN), 'exec', pod, '--', 'sh', '-c', script];
+    const { stdout } = await promisify(execFile)(director.tools['kubectl'] ?? '', exec);
+    assert.match(stdout.trim(), /^(0|143)$/, `wget ${url}`);
+    return stdout.trim() === '0';
   }
 
   /** Runs a shell script in a pod that has the node's root at `/host`, and returns what it printed. */
@@ -107,5 +118,5 @@ export function observeNode({ store }: SimulatedVpc, director: Director, podTime
   const isReady = (): boolean =>
     kubectl('get', 'node', NODE, '-o', 'jsonpath={.status.conditions[?(@.type=="Ready")].status}') === 'True';
 
-  return { certificate, inspect, isReady, kubectl, report, serves, sign };
+  return { certificate, inspect, isReady, kubectl, reaches, report, serves, sign };
 }
