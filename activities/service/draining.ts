@@ -1,4 +1,4 @@
-import { outdatedRouters, undrainedRouters, type ServiceRouting } from './routing.ts';
+import { isInRouters, outdatedRouters, undrainedRouters, type ServiceRouting } from './routing.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
@@ -27,7 +27,7 @@ export function checkDrainProgress(
 ): DrainProgress {
   const { frozenSince } = routing;
   // If a lagging agent has registered an instance again, the saved state is dropped and draining starts over.
-  if (numbers.some((number) => routing.hosts.has(number)))
+  if (numbers.some((number) => isInRouters(routing, number)))
     return {
       because: frozenSince
         ? `HAProxy routers keep the last known routes because all registrations in service discovery were lost (since ${formatTime(frozenSince)})`

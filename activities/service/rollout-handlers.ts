@@ -14,7 +14,7 @@ import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.
 import type { ServicesAccess } from './access.ts';
 import { requireRoutingNotFrozen, requireSafeToDeregister } from './guards.ts';
 import { remainingReplicas, listPodsToRemove, podsToRemove, deregisterAndDrain } from './scale-down.ts';
-import { outdatedRouters, type ServiceRouting } from './routing.ts';
+import { isInRouters, outdatedRouters, type ServiceRouting } from './routing.ts';
 import { listInstancePods, setPodsDeregistered, type InstancePod } from './instance-pods.ts';
 import {
   patchStatefulSet,
@@ -290,7 +290,7 @@ export function serviceScaleDownHandler(
           `Cannot stop ${formatServiceInstanceRange(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
       const pods = await listPodsToRemove(cluster, set, plan);
-      const open = pods.filter(({ number, isWithdrawn }) => !isWithdrawn || routing.hosts.has(number));
+      const open = pods.filter(({ number, isWithdrawn }) => !isWithdrawn || isInRouters(routing, number));
       if (open.length > 0)
         throw new ZonewrightError(
           'GateFailed',

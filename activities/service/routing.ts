@@ -26,8 +26,10 @@ import type { EtcdAccess } from '../cloud/etcd/client.ts';
 
 /** A consistent snapshot, from the discovery etcd, of a service's routing data and each router's progress. */
 export interface ServiceRouting {
-  /** Addresses by instance number. */
+  /** The addresses of the serving instances, by instance number. */
   readonly hosts: ReadonlyMap<number, string>;
+  /** The instances with static endpoints that fail their health check. Routers still send them requests. */
+  readonly unready?: readonly number[];
   /** Revision of the last change to the data that routers read. */
   readonly revision: number;
   /** When the service lost all its registrations in discovery, if it has. Routers then keep its last known routes. */
@@ -78,6 +80,7 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
     const definition = defined?.[0] && definitionOf(service, defined[0].value.toString());
     return {
       hosts: new Map(Object.entries(view?.hosts ?? {}).map(([number, address]) => [Number(number), address])),
+      unready: Object.keys(view?.unready ?? {}).map(Number),
       revision: Number(changed?.[0]?.mod_revision ?? 0),
       frozenSince: frozen?.[0] && sinceOf(frozen[0].value.toString()),
       routers: new Map([
@@ -146,6 +149,10 @@ function sinceOf(text: string): string {
     return 'some time';
   }
 }
+
+/** True if routers may send requests to an instance, so that it must be drained before it stops. */
+export const isInRouters = ({ hosts, unready = [] }: ServiceRouting, number: number): boolean =>
+  hosts.has(number) || unready.includes(number);
 
 /** Returns true if the registered address is the pod's IP. A node could register an instance that it does not run. */
 export const registeredAddressMatchesPodIp = (ip: string, host: string | undefined): boolean =>

@@ -91,7 +91,9 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
             address: pod.ip,
             healthy: pod.isUp,
             restarts: pod.restarts,
-            routed: registeredAddressMatchesPodIp(pod.ip, routing.hosts.get(pod.number)),
+            routed:
+              registeredAddressMatchesPodIp(pod.ip, routing.hosts.get(pod.number)) ||
+              routing.unready?.includes(pod.number) === true,
             ...(pod.isUp ? {} : { because: truncate(await whyPodIsDown(api.core, pod), MAX_REASON_LENGTH) }),
           })),
         );

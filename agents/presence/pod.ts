@@ -5,14 +5,20 @@ import {
   SERVICE_LABEL,
   SERVING_READINESS_GATE,
   DEREGISTERED_ANNOTATION,
+  STATIC_ROUTING_LABEL,
 } from '../../domain/discovery/values.ts';
 import type { Pod } from '../host/pods.ts';
 
 /** Whether a pod should receive requests: its containers are ready, and it is not being deleted or deregistered. */
 export const isServing = (pod: Pod): boolean =>
-  podConditionStatus(pod, 'ContainersReady') === 'True' &&
-  pod.metadata.deletionTimestamp === undefined &&
-  pod.metadata.annotations[DEREGISTERED_ANNOTATION] === undefined;
+  podConditionStatus(pod, 'ContainersReady') === 'True' && !isLeaving(pod);
+
+const isLeaving = ({ metadata }: Pod): boolean =>
+  metadata.deletionTimestamp !== undefined || metadata.annotations[DEREGISTERED_ANNOTATION] !== undefined;
+
+/** Whether routers keep a pod that they already have, even if it fails its health check. */
+export const staysRouted = (pod: Pod): boolean =>
+  pod.metadata.labels[STATIC_ROUTING_LABEL] !== undefined && !isLeaving(pod);
 
 export const podConditionStatus = ({ status }: Pod, type: string): string | undefined =>
   status.conditions.find((each) => each.type === type)?.status;

@@ -9,6 +9,7 @@ import {
   agentLivenessSchema,
   DISCOVERY_LEASE_TTL_SECONDS,
   type InstanceRegistration,
+  type UnreadyRegistration,
 } from '../../domain/discovery/values.ts';
 import { commitInBatches, deleteOp } from '../discovery/transactions.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
@@ -23,7 +24,7 @@ import { ReadinessGates } from './gates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { KubernetesApi } from '../host/kubernetes.ts';
 import { NodePods, type Pod } from '../host/pods.ts';
-import { podRegistrationOf, isServing } from './pod.ts';
+import { podRegistrationOf, isServing, staysRouted } from './pod.ts';
 import { SystemdServiceRunner } from './units.ts';
 
 export interface RegistrationAgentOptions extends Omit<EtcdSessionOptions, 'name'> {
@@ -95,7 +96,7 @@ class RegistrationKeys {
     const prefix = nodePrefix(this.#options.node);
     const { byPrefix: below } = await readEtcdPrefixSnapshot(this.#client, [prefix]);
     const existing = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));
-    const wanted = pods.hasSynced ? this.#registrationsOf(pods.all()) : this.#inherited(existing);
+    const wanted = pods.hasSynced ? this.#registrationsOf(pods.all(), existing) : this.#inherited(existing);
     const mark = agentLivenessKey(this.#options.node);
     wanted.set(mark, this.#leasedKeys.get(mark) ?? this.#agentRecord());
     const gone = [...existing.keys()].filter((key) => !wanted.has(key));
@@ -122,20 +123,27 @@ class RegistrationKeys {
 
   #agentRecord = (): string => JSON.stringify({ bootId: this.#options.bootId, at: new Date().toISOString() });
 
-  #registrationsOf(pods: readonly Pod[]): Map<string, string> {
+  #registrationsOf(pods: readonly Pod[], existing: ReadonlyMap<string, string>): Map<string, string> {
     const wanted = new Map<string, string>();
     const problems: string[] = [];
-    for (const pod of pods.filter(isServing)) {
+    for (const pod of pods.filter((one) => isServing(one) || staysRouted(one))) {
       const { name, uid } = pod.metadata;
       const registration = podRegistrationOf(pod);
-      if (typeof registration === 'string') problems.push(`cannot register pod "${name}": ${registration}`);
-      else {
-        const value: InstanceRegistration = { address: registration.address, pod: name, uid };
-        wanted.set(
-          instanceRegistrationKey(this.#options.node, registration.service, registration.number),
-          JSON.stringify(value),
-        );
+      if (typeof registration === 'string') {
+        if (isServing(pod)) problems.push(`cannot register pod "${name}": ${registration}`);
+        continue;
       }
+      const { service, number, address } = registration;
+      const key = instanceRegistrationKey(this.#options.node, service, number);
+      const ready = JSON.stringify({ address, pod: name, uid } satisfies InstanceRegistration);
+      const unready = JSON.stringify({
+        unreadyAddress: address,
+        pod: name,
+        uid,
+      } satisfies UnreadyRegistration);
+      if (isServing(pod)) wanted.set(key, ready);
+      // A pod must pass its health check once, or a roll would send requests to instances that are still starting.
+      else if (existing.get(key) === ready || existing.get(key) === unready) wanted.set(key, unready);
     }
     const message = problems.join('\n');
     if (message !== '' && message !== this.#lastLogged) console.error(message);

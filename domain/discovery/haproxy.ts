@@ -125,14 +125,15 @@ function portFrontend(
 }
 
 function backend(name: string, view: ServiceRoute, settings: RouterSettings): string {
-  const { scheme, hosts } = view;
+  const { scheme } = view;
+  const hosts = { ...view.hosts, ...view.unready };
   const authority = scheme === 'https' ? settings.servicesAuthority : undefined;
   const defaults = [
     ...(settings.isOneOfMany ? [INFREQUENT_CHECKS] : []),
     ...(authority === undefined ? [] : [tlsTo(`${name}.zone.local`, authority)]),
   ];
   // A service whose certificate cannot be verified gets no traffic.
-  const numbers = scheme === 'https' && authority === undefined ? [] : routedInstanceNumbers(view);
+  const numbers = scheme === 'https' && authority === undefined ? [] : routedInstanceNumbers({ hosts });
   return section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
     `balance ${scheme === 'tcp' ? 'leastconn' : 'roundrobin'}`,

@@ -16,6 +16,8 @@ export function serviceRouteEtcdEntries(name: string, view: ServiceRoute): Reado
   if (view.signIn) keys.set(`${prefix}sign_in`, 'true');
   for (const number of routedInstanceNumbers(view))
     keys.set(`${prefix}hosts/${number}`, view.hosts[number] ?? '');
+  for (const [number, address] of Object.entries(view.unready ?? {}))
+    keys.set(`${prefix}unready/${number}`, address);
   for (const [at, each] of view.names.entries()) keys.set(`${prefix}names/${at}`, each);
   return keys;
 }
@@ -32,6 +34,7 @@ interface Draft {
   signIn?: true;
   readonly names: string[];
   readonly hosts: Record<number, string>;
+  unready?: Record<number, string>;
 }
 
 /** Parses the keys below `/services/`. Keys that do not fit the layout are skipped and reported as problems. */
@@ -69,10 +72,11 @@ function readKey(drafts: Map<string, Draft>, path: readonly string[], value: str
   }
   if (more.length > 0 || index === undefined || !INSTANCE_NUMBER.test(index))
     return 'it is not a known key of the routing table';
-  if (field === 'hosts') {
+  if (field === 'hosts' || field === 'unready') {
     if (!ipAndPortSchema.safeParse(value).success)
       return `${JSON.stringify(value)} is not an address and port`;
-    draft.hosts[Number(index)] = value;
+    const addresses = field === 'hosts' ? draft.hosts : (draft.unready ??= {});
+    addresses[Number(index)] = value;
     return undefined;
   }
   if (field === 'names') return readField(draft, 'name', value);

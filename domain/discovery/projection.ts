@@ -7,6 +7,7 @@ import {
   definitionSchema,
   memberSchema,
   instanceRegistrationSchema,
+  unreadyRegistrationSchema,
   type RoutingDefinition,
   type EtcdEntry,
   type DiscoveryMember,
@@ -74,6 +75,7 @@ const unparsedNames = (
 /** A node's registration of an instance. */
 interface Claim extends EtcdEntry {
   readonly address: string;
+  readonly isReady: boolean;
 }
 
 type NodeKey = Exclude<ReturnType<typeof parseNodeKey>, { kind: 'malformed' }>;
@@ -96,12 +98,12 @@ function addRegistration(
   if (key.kind === 'agent') return undefined;
   const claims = hosts.get(key.service);
   if (claims === undefined) return `service "${key.service}" is not defined`;
-  const value = readValue(instanceRegistrationSchema, entry.value);
+  const value = readRegistration(entry.value);
   if (typeof value === 'string') return value;
   const reason = addressProblem(value.address, member.podCidr);
   if (reason !== undefined) return reason;
   const other = claims.get(key.number);
-  const claim = { ...entry, address: value.address };
+  const claim = { ...entry, ...value };
   if (other === undefined) {
     claims.set(key.number, claim);
     return undefined;
@@ -118,8 +120,17 @@ function addRegistration(
   return undefined;
 }
 
-/** True if registration `a` wins over `b`. The one that already receives traffic wins; otherwise the older one does. */
+/** Returns what a registration says, or the reason why it cannot be parsed. */
+function readRegistration(text: string): Pick<Claim, 'address' | 'isReady'> | string {
+  const ready = readValue(instanceRegistrationSchema, text);
+  if (typeof ready !== 'string') return { address: ready.address, isReady: true };
+  const unready = readValue(unreadyRegistrationSchema, text);
+  return typeof unready === 'string' ? ready : { address: unready.unreadyAddress, isReady: false };
+}
+
+/** True if registration `a` wins over `b`: the ready one, else the one that already receives traffic, else the older. */
 function takesPrecedence(a: Claim, b: Claim, routed: string | undefined): boolean {
+  if (a.isReady !== b.isReady) return a.isReady;
   if (a.address !== b.address && [a.address, b.address].includes(routed ?? '')) return a.address === routed;
   return a.created === b.created ? a.key < b.key : a.created < b.created;
 }
@@ -140,11 +151,16 @@ function viewOf(
   { publicNames, hostPort }: ClaimedHostNamesAndPorts = { publicNames: [] },
   claims: ReadonlyMap<number, Claim> = new Map(),
 ): ServiceRoute {
-  const hosts = Object.fromEntries([...claims].map(([number, { address }]) => [number, address]));
+  const addresses = (areReady: boolean) =>
+    [...claims].flatMap(([number, { address, isReady }]) =>
+      isReady === areReady ? [[number, address] as const] : [],
+    );
+  const unready = addresses(false);
   return {
     scheme,
     names: publicNames.toSorted(),
-    hosts,
+    hosts: Object.fromEntries(addresses(true)),
+    ...(unready.length === 0 ? {} : { unready: Object.fromEntries(unready) }),
     ...(hostPort === undefined ? {} : { hostPort }),
     ...(signIn && { signIn }),
   };

@@ -9,6 +9,8 @@ export const SERVICE_LABEL = 'zonewright.dev/service';
 export const INSTANCE_NUMBER_LABEL = 'apps.kubernetes.io/pod-index';
 export const SERVING_PORT_NAME = 'serve';
 export const SERVING_READINESS_GATE = 'zonewright.dev/serving';
+/** On the pods of a service whose public endpoints have `type: static`. */
+export const STATIC_ROUTING_LABEL = 'zonewright.dev/static';
 export const DEREGISTERED_ANNOTATION = 'zonewright.dev/withdrawn';
 
 const port = z.number().int().min(1).max(65_535);
@@ -82,6 +84,17 @@ export const instanceRegistrationSchema = z.object({
 });
 export type InstanceRegistration = z.infer<typeof instanceRegistrationSchema>;
 
+/**
+ * Replaces the registration of an instance with static endpoints while it fails its health check. It has no `address`,
+ * so borders of earlier releases skip it instead of taking the instance for healthy.
+ */
+export const unreadyRegistrationSchema = z.object({
+  unreadyAddress: ipAndPortSchema,
+  pod: z.string(),
+  uid: z.string(),
+});
+export type UnreadyRegistration = z.infer<typeof unreadyRegistrationSchema>;
+
 /** The value of `/nodes/<node>/agent`, which exists while the node's agent holds its lease. */
 export const agentLivenessSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
 
@@ -132,6 +145,8 @@ export interface ServiceRoute {
   readonly signIn?: true;
   /** The `ip:port` of each instance, keyed by instance number. */
   readonly hosts: Readonly<Record<number, string>>;
+  /** The same for instances with static endpoints that fail their health check. Routers use them, but DNS does not. */
+  readonly unready?: Readonly<Record<number, string>>;
 }
 export type ServiceRoutes = ReadonlyMap<string, ServiceRoute>;
 export type NamedServiceRoute = readonly [name: string, view: ServiceRoute];

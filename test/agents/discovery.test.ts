@@ -33,6 +33,9 @@ import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { BORDER, nodeOf, TestDiscovery, type WorkerName } from './discovery-fixture.ts';
 import { eventually, startUppercaseServer, TestBorder, TestInstance } from './router-fixture.ts';
+import { checkDrainProgress } from '../../activities/service/draining.ts';
+import { until } from '../system/until.ts';
+import { startPresence, type PodState } from './presence-fixture.ts';
 
 suite('discovery', { timeout: 240_000 }, () => {
   let discovery: TestDiscovery;
@@ -267,6 +270,54 @@ suite('discovery', { timeout: 240_000 }, () => {
       async () => (await root.get(ROUTING_PROBLEMS_KEY).string()) === '[]',
       'the problems are cleared',
     );
+  });
+
+  test('a static instance is routed from its first health check until it is deregistered, and resolved only while healthy', async (t) => {
+    used.push('web');
+    const [one, two] = [
+      await TestInstance.start('one', '127.0.1.1'),
+      await TestInstance.start('two', '127.0.2.1'),
+    ];
+    const presence = await startPresence(discovery, 'b');
+    t.after(async () => {
+      await presence.stop();
+      await nodes.b.put(agentLivenessKey(nodeOf('b'))).value('{}');
+      for (const instance of [one, two]) instance.die();
+    });
+    await define('web');
+    await register('a', 'web', 1, one.address);
+    const becomes = async (
+      pod: PodState,
+      expected: { answers: string; records: number; toDrain: boolean },
+    ) => {
+      presence.report('web', 2, two.address, pod);
+      const look = async () => {
+        const answers = await Promise.all(
+          Array.from({ length: 6 }, async () => (await httpGet('web.x')).lines[0]),
+        );
+        const records = (await root.getAll().prefix('/skydns/local/zone/web/').keys()).length;
+        const routing = await readServiceRouting(rootAccess, 'web');
+        const { because = '' } = await inActivity(async () => checkDrainProgress(routing, [2], undefined, 1));
+        return {
+          answers: [...new Set(answers)].toSorted().join(),
+          records,
+          toDrain: because.includes('still registered'),
+        };
+      };
+      await until('the routes', 10, async () => (assert.deepEqual(await look(), expected), true), 100);
+      await sleep(500);
+      assert.deepEqual(await look(), expected);
+    };
+    const [without, healthy] = [
+      { answers: 'one', records: 1, toDrain: false },
+      { answers: 'one,two', records: 2, toDrain: true },
+    ];
+    await becomes({ isStatic: true, isReady: false }, without);
+    await becomes({ isStatic: true, isReady: true }, healthy);
+    await becomes({ isStatic: true, isReady: false }, { ...healthy, records: 1 });
+    await becomes({ isStatic: true, isReady: false, isWithdrawn: true }, without);
+    await becomes({ isStatic: false, isReady: true }, healthy);
+    await becomes({ isStatic: false, isReady: false }, without);
   });
 
   test('routes are frozen when all registrations are lost, and follow them again when they return', async () => {

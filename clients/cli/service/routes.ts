@@ -34,8 +34,10 @@ export function formatZoneRoutes(domain: string, state: DiscoveryState): string 
   const rows = Object.entries(services).map(([service, view]) => [
     service,
     reachedBy(service, view),
-    Object.entries(view.hosts)
-      .map(([number, address]) => `@${number} ${address}`)
+    Object.entries({ ...view.hosts, ...view.unready })
+      .map(
+        ([number, address]) => `@${number} ${address}${view.unready?.[Number(number)] ? ' (unhealthy)' : ''}`,
+      )
       .join(', ') || 'none',
   ]);
   const list = (title: string, lines: readonly string[]) =>
