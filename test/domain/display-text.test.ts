@@ -69,7 +69,6 @@ test('the notes of a service plan keep their hashed text and are printed reworde
   });
   assert.deepEqual(Object.values(plan.notes).flat(), [
     "db: port 5432 is not among the border's publicPorts, so nobody outside reaches it",
-    'web: type of public_endpoints changes nothing: routers always follow the instances',
     `web: public endpoint "www" is https, by default or as it says, and is not published: the zone's file has no "https"; "scheme: http" publishes it in clear`,
     'web: image "app" has neither tag nor digest: nodes may run different ones',
     'web: memory "2048" is less than 1Mi, in which no container starts: a number without a suffix is bytes',
@@ -78,7 +77,6 @@ test('the notes of a service plan keep their hashed text and are printed reworde
     lines.filter((line) => line.startsWith('note: ')),
     [
       'note: db: port 5432 is not reachable from outside the zone: it is not in "border.publicPorts"',
-      'note: web: "type" in public_endpoints has no effect: routers always route to the registered instances',
       'note: web: public endpoint "www" is not published: its scheme is https (the default), but the zone file has no "https"; set "scheme: http" to publish it without TLS',
       'note: web: image "app" has neither tag nor digest, so nodes may run different versions of it',
       'note: web: memory "2048" is less than 1Mi, too little to start a container; a number without a suffix means bytes',

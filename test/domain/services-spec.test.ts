@@ -86,8 +86,7 @@ web:
 test('each attribute that has no effect or a surprising one gets a note', () => {
   const { myservice } = read(STATIC);
   const notes = serviceSpecWarnings('myservice', myservice!);
-  assert.equal(notes.length, 2);
-  assert.match(notes.join('\n'), /type of public_endpoints/);
+  assert.equal(notes.length, 1);
   assert.match(
     notes.join('\n'),
     /"myservice" is https.* and is not published: the zone's file has no "https"/,

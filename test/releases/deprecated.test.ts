@@ -281,7 +281,7 @@ function plan(service: string, described: object, { hostVolumes, known }: PlanOp
 }
 
 suite('services.yml', () => {
-  test('docker_options, a service without a port and the name "worker" are accepted with a note each', async (t) => {
+  test('a refused Docker option, a service without a port and the name "worker" are accepted with a note each', async (t) => {
     const stderr = captureStderr(t);
     const file = join(createTestUser(t).folder, 'services.yml');
     const worker = { containers: [{ ...APP, docker_options: '-e A=1 --privileged' }] };
@@ -289,10 +289,19 @@ suite('services.yml', () => {
     assert.deepEqual(Object.keys(await readServices(file)), ['worker']);
     assert.match(
       stderr(),
-      /"docker_options" of container "app" in service "worker" has no effect: use "environment" for -e\n/,
+      /service "worker": "--privileged" in docker_options of container "app" is refused and has no effect: .*control of its node\n/,
     );
     assert.match(stderr(), /service "worker" does not get the DNS name worker\.zone\.local/);
     assert.match(stderr(), /service "idle" has neither containers nor a port, and is ignored/);
+  });
+
+  test('a refused Docker option is an error in a service that 0.1.0 could not have read', async (t) => {
+    const file = join(createTestUser(t).folder, 'services.yml');
+    writeFileSync(
+      file,
+      JSON.stringify({ web: { containers: [{ ...APP, user: 7, docker_options: '--init' }] } }),
+    );
+    await assert.rejects(readServices(file), /docker_options: "--init" .*adds no init process/);
   });
 
   test('a service that is named like a machine role cannot impersonate those machines', () => {

@@ -56,6 +56,21 @@ suite('hashes of service plans', () => {
     assert.deepEqual(await hashes({ soakSeconds: 10 }, RELEASED.withDefaultSoak), RELEASED.withDefaultSoak);
   });
 
+  test('a plan that ignores docker_options and the type of endpoints runs only if it is the approved one', async (t) => {
+    const { web } = services;
+    t.after(() => (services['web'] = web!));
+    const endpoint = { name: 'web', type: 'static', port: 80, scheme: 'http' } as const;
+    const containers = web!.containers.map((one) => ({ ...one, docker_options: '-e A=1' }));
+    services['web'] = { ...web!, containers, public_endpoints: [endpoint] };
+    const ignoring = {
+      roll: '4a0904a2886344c53f2e42b3f20ca6f73793369be8ecff7cf4d4df12be5448f5',
+      apply: '0d36b65bdc6f770623530cebf0f46b977f4f55b45277adc8ff5c37fa7690f053',
+    };
+    assert.deepEqual(await hashes({}, ignoring), ignoring);
+    assert.equal((await planRoll({}, ignoring.roll)).shape.static, undefined);
+    assert.equal((await planRoll({}, 'another')).shape.static, true);
+  });
+
   test('the options that a plan prints give the approved plan, and another soak time does not', async () => {
     const { options } = withDeprecatedServiceChangeFields(await planRoll({}));
     assert.equal(options.soakSeconds, 10);

@@ -3,10 +3,12 @@ import {
   SERVING_PORT_NAME,
   SERVICE_LABEL,
   SERVING_READINESS_GATE,
+  STATIC_ROUTING_LABEL,
 } from '../../discovery/values.ts';
 import { servicePlacementLabelKey } from '../../zone/spec/node-labels.ts';
 import { parseMountTarget, NOBODY_UID, RESERVED_VARIABLE_PREFIX } from '../spec/attributes.ts';
 import { escapeDollars } from '../spec/expansion.ts';
+import { commandProbe, dockerContainerFields, dockerPodFields, tmpfsVolumes } from './docker-settings.ts';
 import { credentialAndSecretMounts } from './node-mounts.ts';
 import type { Generation } from '../state/record.ts';
 import type { HealthCheck, ServicePodSettings } from './shape.ts';
@@ -47,6 +49,8 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
   const fromNode = credentialAndSecretMounts(service, shape);
   const unit = shape.unit ? { [UNIT_LABEL]: 'true' } : {};
   const labels = { ...selected, [VERSION_LABEL]: version, ...MANAGED_BY_LABEL, ...unit };
+  const routing = shape.static ? { [STATIC_ROUTING_LABEL]: 'true' } : {};
+  const annotations = shape.docker?.annotations;
   return {
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
@@ -59,7 +63,11 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
       updateStrategy: { type: 'OnDelete' },
       selector: { matchLabels: selected },
       template: {
-        metadata: { labels, ...fromNode.metadata },
+        metadata: {
+          labels: { ...shape.docker?.labels, ...labels, ...routing },
+          ...fromNode.metadata,
+          ...(annotations && { annotations: { ...annotations, ...fromNode.metadata.annotations } }),
+        },
         spec: podSpec(service, selected, shape, fromNode),
       },
     },
@@ -70,16 +78,13 @@ type Labels = Readonly<Record<string, string>>;
 type NodeMounts = ReturnType<typeof credentialAndSecretMounts>;
 
 function podSpec(service: string, selected: Labels, shape: ServicePodSettings, fromNode: NodeMounts) {
-  const { containers, serving, health } = shape;
-  // Use Maps instead of objects, because a container could be named "constructor".
-  const args = new Map(Object.entries(shape.args));
-  const ports = new Map(Object.entries(shape.ports));
-  const literal = (text: string): string => (shape.escaped ? escapeDollars(text) : text);
+  const { containers, docker } = shape;
   const { volumes, mountsOf, initContainers } = volumesOf(containers);
+  const inMemory = containers.map((one, index) => tmpfsVolumes(index, one.docker));
   return {
     automountServiceAccountToken: false,
     enableServiceLinks: false,
-    terminationGracePeriodSeconds: GRACE_SECONDS,
+    terminationGracePeriodSeconds: docker?.stopSeconds ?? GRACE_SECONDS,
     readinessGates: [{ conditionType: SERVING_READINESS_GATE }],
     affinity: affinityOf(service, selected, shape),
     topologySpreadConstraints: [
@@ -92,44 +97,63 @@ function podSpec(service: string, selected: Labels, shape: ServicePodSettings, f
         labelSelector: { matchLabels: selected },
       },
     ],
-    securityContext: {
-      runAsNonRoot: true,
-      seccompProfile: { type: 'RuntimeDefault' },
-      // Allows binding a port below 1024 without root.
-      ...(Object.values(shape.ports).some((port) => port < 1_024)
-        ? { sysctls: [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }] }
-        : {}),
-    },
+    securityContext: podSecurityContext(shape),
+    ...dockerPodFields(docker),
     ...(initContainers.length === 0 ? {} : { initContainers }),
-    containers: containers.map((one) => ({
-      name: one.name,
-      image: one.image,
-      imagePullPolicy: 'IfNotPresent',
-      securityContext: {
-        runAsUser: uidOf(one),
-        runAsGroup: uidOf(one),
-        allowPrivilegeEscalation: false,
-        capabilities: { drop: ['ALL'] },
-      },
-      // Puts the end of the log into the pod's status, where it can be read without access to the node.
-      terminationMessagePolicy: 'FallbackToLogsOnError',
-      env: [...identityVariables(service), ...variablesOf(one, literal)],
-      ...(one.resources === undefined ? {} : { resources: resourceRequirements(one.resources) }),
-      ...(args.has(one.name) ? { args: args.get(one.name)?.map(literal) } : {}),
-      ...(ports.get(one.name) === undefined
-        ? {}
-        : {
-            ports: [
-              {
-                name: one.name === serving ? SERVING_PORT_NAME : 'other',
-                containerPort: ports.get(one.name),
-              },
-            ],
-          }),
-      ...(ports.get(one.name) === health.port ? { readinessProbe: probe(health) } : {}),
-      volumeMounts: [...mountsOf(one), ...fromNode.mountsOf(one.user)],
+    containers: containers.map((one, index) => ({
+      ...containerSpec(service, one, shape),
+      volumeMounts: [...mountsOf(one), ...fromNode.mountsOf(one.user), ...(inMemory[index]?.mounts ?? [])],
     })),
-    volumes: [...volumes, ...fromNode.volumes],
+    volumes: [...volumes, ...fromNode.volumes, ...inMemory.flatMap((one) => one.volumes)],
+  };
+}
+
+function podSecurityContext({ ports, docker = {} }: ServicePodSettings) {
+  // Allows binding a port below 1024 without root.
+  const lowPorts = Object.values(ports).some((port) => port < 1_024) && {
+    'net.ipv4.ip_unprivileged_port_start': '0',
+  };
+  const sysctls = Object.entries({ ...docker.sysctls, ...lowPorts }).map(([name, value]) => ({
+    name,
+    value,
+  }));
+  return {
+    runAsNonRoot: true,
+    seccompProfile: { type: 'RuntimeDefault' },
+    ...(sysctls.length === 0 ? {} : { sysctls }),
+    ...(docker.groups && { supplementalGroups: docker.groups }),
+  };
+}
+
+function containerSpec(service: string, one: ShapedContainer, shape: ServicePodSettings) {
+  const { name, docker } = one;
+  // A container could be named "constructor".
+  const args = Object.hasOwn(shape.args, name) ? shape.args[name] : undefined;
+  const port = Object.hasOwn(shape.ports, name) ? shape.ports[name] : undefined;
+  const literal = (text: string): string => (shape.escaped ? escapeDollars(text) : text);
+  const hasResources = (one.resources ?? docker?.cpuLimit ?? docker?.memoryRequest) !== undefined;
+  return {
+    name,
+    image: one.image,
+    imagePullPolicy: 'IfNotPresent',
+    securityContext: {
+      runAsUser: uidOf(one),
+      runAsGroup: docker?.group ?? uidOf(one),
+      allowPrivilegeEscalation: false,
+      capabilities: { drop: ['ALL'] },
+      ...(docker?.readOnly && { readOnlyRootFilesystem: true }),
+    },
+    // Puts the end of the log into the pod's status, where it can be read without access to the node.
+    terminationMessagePolicy: 'FallbackToLogsOnError',
+    env: [...identityVariables(service), ...variablesOf(one, literal)],
+    ...(hasResources ? { resources: resourceRequirements(one) } : {}),
+    ...(args === undefined ? {} : { args: args.map(literal) }),
+    ...(port === undefined
+      ? {}
+      : { ports: [{ name: name === shape.serving ? SERVING_PORT_NAME : 'other', containerPort: port }] }),
+    ...(port === shape.health.port ? { readinessProbe: probe(shape.health) } : {}),
+    ...(docker?.health && { readinessProbe: commandProbe(docker.health) }),
+    ...dockerContainerFields(docker),
   };
 }
 
@@ -158,16 +182,25 @@ const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: stri
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
 /**
- * Returns a container's requests and limits. CPU gets no limit, because it can be shared under contention. Memory
- * cannot be reclaimed, so its limit equals its request.
+ * Returns a container's requests and limits. Unless `docker_options` say otherwise, CPU gets no limit, because it can be
+ * shared under contention, and the limit of memory equals its request, because it cannot be reclaimed.
  */
-const resourceRequirements = ({ cpu, memory }: NonNullable<ShapedContainer['resources']>) => ({
-  requests: {
-    ...(cpu === undefined ? {} : { cpu: String(cpu) }),
-    ...(memory === undefined ? {} : { memory }),
-  },
-  ...(memory === undefined ? {} : { limits: { memory } }),
-});
+function resourceRequirements({ resources = {}, docker = {} }: ShapedContainer) {
+  const { cpuLimit, memoryRequest = resources.memory } = docker;
+  // Without a request, Kubernetes would reserve the whole limit.
+  const cpu = resources.cpu ?? (cpuLimit === undefined ? undefined : 0);
+  const limits = {
+    ...(cpuLimit === undefined ? {} : { cpu: cpuLimit }),
+    ...(resources.memory === undefined ? {} : { memory: resources.memory }),
+  };
+  return {
+    requests: {
+      ...(cpu === undefined ? {} : { cpu: String(cpu) }),
+      ...(memoryRequest === undefined ? {} : { memory: memoryRequest }),
+    },
+    ...(Object.keys(limits).length === 0 ? {} : { limits }),
+  };
+}
 
 const probe = ({ type, secure, port, path, intervalSeconds, timeoutSeconds, failures }: HealthCheck) => ({
   ...(type === 'http'

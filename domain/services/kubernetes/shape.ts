@@ -2,11 +2,17 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { InvalidInput } from '../../errors.ts';
 import type { Container, HealthCheckSpec } from '../spec/attributes.ts';
 import type { Credential } from '../spec/credentials.ts';
+import {
+  refusedDockerOptionNotes,
+  translateDockerOptions,
+  type TranslatedContainer,
+} from '../spec/docker-options.ts';
 import { findKubeletVariableExpansions } from '../spec/expansion.ts';
 import { serviceAndOAuth2Secrets } from '../spec/oauth2.ts';
 import { quantityValue } from '../spec/quantities.ts';
 import type { Secret } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
+import type { DockerPodSettings } from './docker-settings.ts';
 import { systemdServicePauseContainer, unitPort } from './unit.ts';
 import { containerArgs, variableReferenceNotes } from '../spec/values.ts';
 
@@ -47,8 +53,8 @@ export interface HealthCheck {
 /** The parts of a service's specification that determine its pods. The service's version is a hash of them. */
 export interface ServicePodSettings {
   readonly containers: readonly Pick<
-    Container,
-    'name' | 'image' | 'user' | 'volumes' | 'environment' | 'resources'
+    TranslatedContainer,
+    'name' | 'image' | 'user' | 'volumes' | 'environment' | 'resources' | 'docker'
   >[];
   readonly args: Readonly<Record<string, readonly string[]>>;
   readonly ports: Readonly<Record<string, number>>;
@@ -65,6 +71,10 @@ export interface ServicePodSettings {
   /** The TLS credentials to mount into the pods. Absent if the service has none. */
   readonly credentials?: readonly Credential[];
   readonly secrets?: readonly Secret[];
+  /** What `docker_options` set for the whole pod. */
+  readonly docker?: DockerPodSettings;
+  /** Set if routers keep an instance that fails its health check. */
+  readonly static?: true;
 }
 
 /**
@@ -74,7 +84,9 @@ export interface ServicePodSettings {
  */
 export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
-  const containers = port === undefined ? spec.containers : [systemdServicePauseContainer(port)];
+  const { containers: translated, pod } = translateDockerOptions(spec);
+  const containers: readonly TranslatedContainer[] =
+    port === undefined ? translated : [systemdServicePauseContainer(port)];
   const secrets = serviceAndOAuth2Secrets(spec);
   const published = spec.public_endpoints.find(({ scheme }) => scheme !== undefined);
   const serving = containers.find(({ port }) =>
@@ -85,14 +97,7 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
       { path: 'containers', value: spec.containers, expected: 'a container with a "port"' },
     ]);
   return {
-    containers: containers.map(({ name, image, user, volumes, environment, resources }) => ({
-      name,
-      image,
-      user,
-      volumes: withoutDefaultMode(volumes),
-      ...(environment === undefined ? {} : { environment }),
-      ...(resources === undefined ? {} : { resources }),
-    })),
+    containers: containers.map(containerSettingsOf),
     args: Object.fromEntries(
       containers.flatMap((one) => (one.args === undefined ? [] : [[one.name, containerArgs(one)]])),
     ),
@@ -107,7 +112,33 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
     ...(spec.one_per_node ? { onePerNode: true } : {}),
     ...(spec.service_credentials.length === 0 ? {} : { credentials: spec.service_credentials }),
     ...(secrets.length === 0 ? {} : { secrets }),
+    ...(pod === undefined ? {} : { docker: pod }),
+    ...(hasStaticEndpoints(spec) ? { static: true } : {}),
   };
+}
+
+const containerSettingsOf = ({
+  name,
+  image,
+  user,
+  volumes,
+  environment,
+  resources,
+  docker,
+}: TranslatedContainer) => ({
+  name,
+  image,
+  user,
+  volumes: withoutDefaultMode(volumes),
+  ...(environment === undefined ? {} : { environment }),
+  ...(resources === undefined ? {} : { resources }),
+  ...(docker === undefined ? {} : { docker }),
+});
+
+/** All names of a service share one list of instances in the routers, so it is static only if all of them say so. */
+function hasStaticEndpoints({ public_endpoints: all }: ServiceSpec): boolean {
+  const published = all.filter(({ scheme }) => scheme !== undefined);
+  return published.length > 0 && published.every(({ type }) => type === 'static');
 }
 
 const needsEscaping = (container: Container): boolean =>
@@ -135,8 +166,8 @@ export const serviceVersionOf = (shape: ServicePodSettings): string =>
   sha256Hex(canonicalJson(shape)).slice(0, 12);
 
 /** The service's `host_port`, which is opened on every worker node. */
-export const serviceHostPort = ({ containers }: ServiceSpec): number | undefined =>
-  containers.find(({ host_port: port }) => port !== undefined)?.host_port;
+export const serviceHostPort = (spec: ServiceSpec): number | undefined =>
+  translateDockerOptions(spec).containers.find(({ host_port: port }) => port !== undefined)?.host_port;
 
 export function serviceDefinitionOf(
   spec: ServiceSpec,
@@ -163,12 +194,14 @@ export function serviceDefinitionOf(
 /**
  * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: reword them only in
  * `rewordForDisplay`.
+ *
+ * @param asEarlierRelease gives the notes of releases up to 0.2.0, for a plan that their CLI approved
  */
-export function serviceSpecWarnings(name: string, spec: ServiceSpec): string[] {
+export function serviceSpecWarnings(name: string, spec: ServiceSpec, asEarlierRelease = false): string[] {
   const notes: string[] = [];
   const noteIf = (is: boolean, what: string) => is && notes.push(`${name}: ${what}`);
   noteIf(
-    spec.public_endpoints.some(({ type }) => type !== undefined),
+    asEarlierRelease && spec.public_endpoints.some(({ type }) => type !== undefined),
     'type of public_endpoints changes nothing: routers always follow the instances',
   );
   for (const { name: endpoint, scheme } of spec.public_endpoints)
@@ -187,5 +220,12 @@ export function serviceSpecWarnings(name: string, spec: ServiceSpec): string[] {
       `memory "${memory}" is less than 1Mi, in which no container starts: a number without a suffix is bytes`,
     );
   for (const note of variableReferenceNotes(spec)) noteIf(true, note);
+  if (asEarlierRelease) return notes;
+  for (const note of refusedDockerOptionNotes(spec)) noteIf(true, note);
+  noteIf(
+    !hasStaticEndpoints(spec) &&
+      spec.public_endpoints.some(({ type, scheme }) => type === 'static' && scheme !== undefined),
+    '"type: static" has no effect unless all public endpoints of the service have it',
+  );
   return notes;
 }

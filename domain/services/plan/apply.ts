@@ -2,6 +2,7 @@ import { rewordForDisplay } from '../../display-text.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
   buildChangeRequest,
+  hasPendingEffects,
   serviceChangeText,
   isRoll,
   planServiceChange,
@@ -11,6 +12,7 @@ import {
 import { specDifferenceLines } from './difference.ts';
 import { routingClaimsByService, assertNamesAndPortsFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
+import { pendingEffectsNote, type FormerlyIgnoredChoice } from '../spec/formerly-ignored.ts';
 import type { ZoneState } from './zone-state.ts';
 import { formatServiceInstanceRange } from '../state/instances.ts';
 import { placementNodesText } from './placement.ts';
@@ -70,7 +72,7 @@ export const changedServices = ({ rolls, adjustments, gone }: ApplyOutline, prun
   ...(prune ? gone : []),
 ];
 
-export interface ApplyRequest {
+export interface ApplyRequest extends FormerlyIgnoredChoice {
   readonly ground: ZoneState;
   readonly services: ServicesSpec;
   readonly running: Readonly<Record<string, RunningService>>;
@@ -86,7 +88,7 @@ export interface ApplyRequest {
  * @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use
  */
 export function planApply(request: ApplyRequest): ApplyPlan {
-  const { ground: zoneState, running, options, prune, only } = request;
+  const { ground: zoneState, running, options, prune, only, asEarlierRelease } = request;
   const services = resolveEndpoints(zoneState, request.services);
   const isSelected = (service: string) => only === undefined || only.includes(service);
   const rolls: RollPlan[] = [];
@@ -94,18 +96,13 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   const unchanged: string[] = [];
   const named = Object.entries(services).filter(([service]) => isSelected(service));
   for (const [service, spec] of named.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-    const change = planServiceChange(
-      buildChangeRequest(zoneState, { service, spec, options }, running[service]),
-    );
+    const wanted = buildChangeRequest(zoneState, { service, spec, options }, running[service]);
+    const change = planServiceChange({ ...wanted, asEarlierRelease });
     if (change === undefined) unchanged.push(service);
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
   }
-  assertNamesAndPortsFree(
-    zoneState.zone,
-    Object.fromEntries([...rolls, ...adjustments].map(({ service, definition }) => [service, definition])),
-    routingClaimsByService({ ...zoneState.recorded, ...running }),
-  );
+  assertClaimsFree(request, [...rolls, ...adjustments]);
   const gone = Object.entries(running)
     .filter(
       ([service, { generations }]) =>
@@ -121,7 +118,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     gone,
     prune,
     placements: placementsOf(zoneState, unchanged),
-    notes: notesOf(zoneState, Object.fromEntries(named), [...rolls, ...adjustments]),
+    notes: notesOf(request, Object.fromEntries(named), [...rolls, ...adjustments]),
     changes: Object.fromEntries(
       [...rolls, ...adjustments].map(({ service, spec }) => [
         service,
@@ -132,23 +129,40 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
+function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly ServiceChange[]): void {
+  const claimsOf = (some: readonly ServiceChange[]) =>
+    Object.fromEntries(some.map(({ service, definition }) => [service, definition]));
+  const planned = claimsOf(changes);
+  assertNamesAndPortsFree(ground.zone, planned, routingClaimsByService({ ...ground.recorded, ...running }));
+  // Validating the file has compared all claims within it, except the ports that `docker_options` publish.
+  const withHostPort = changes.filter(({ definition }) => definition.workerPort !== undefined);
+  assertNamesAndPortsFree(ground.zone, claimsOf(withHostPort), planned);
+}
+
 /** The notes of each service that has any. They are part of the plan's hash: reword them only in `rewordForDisplay`. */
 function notesOf(
-  { publicPorts }: ZoneState,
+  { ground, running, options, asEarlierRelease = false }: ApplyRequest,
   services: ServicesSpec,
   changes: readonly ServiceChange[],
 ): ApplyPlan['notes'] {
+  const rolled = new Set(changes.filter(isRoll).map(({ service }) => service));
   const closed = changes.flatMap(({ service, definition: { hostPort } }) =>
-    hostPort === undefined || publicPorts.includes(hostPort) ? [] : [[service, hostPort] as const],
+    hostPort === undefined || ground.publicPorts.includes(hostPort) ? [] : [[service, hostPort] as const],
   );
   const ports = new Map(closed);
   const all = Object.entries(services).map(([service, spec]) => {
     const port = ports.get(service);
     const closedPortNote = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
-    return [
-      service,
-      [...serviceSpecWarnings(service, spec), ...(port === undefined ? [] : [closedPortNote])],
-    ] as const;
+    const isPending =
+      !asEarlierRelease &&
+      !rolled.has(service) &&
+      hasPendingEffects(buildChangeRequest(ground, { service, spec, options }, running[service]));
+    const notes = [
+      ...serviceSpecWarnings(service, spec, asEarlierRelease),
+      ...(port === undefined ? [] : [closedPortNote]),
+      ...(isPending ? [pendingEffectsNote(service)] : []),
+    ];
+    return [service, notes] as const;
   });
   return Object.fromEntries(all.filter(([, notes]) => notes.length > 0));
 }

@@ -3,12 +3,15 @@ import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import {
+  serviceHostPort,
   servicePodSettingsOf,
   serviceVersionOf,
   type HealthCheck,
   type ServiceDefinition,
 } from '../kubernetes/shape.ts';
 import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
+import { withDockerOptionsAsAttributes } from '../spec/docker-options.ts';
+import { NEW_EFFECTS_NOTE, specInEffect, withoutFormerlyIgnored } from '../spec/formerly-ignored.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
 import {
@@ -119,15 +122,40 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
  */
 export function planServiceChange(request: ChangeRequest): ServiceChange | undefined {
   const { zone, service, spec, running, known, restart = false } = request;
-  assertBorderSupportsService(zone, service, spec, known);
+  assertBorderSupportsService(zone, service, withDockerOptionsAsAttributes(spec), known);
   assertNoMachineImpersonation(service, spec, known);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
   if (only === undefined || others.length > 0 || restart) return planRoll(request);
-  const isCurrent =
-    only.version === serviceVersionOf(servicePodSettingsOf(spec)) ||
-    isUnchangedLegacy(only, spec, request.specified);
-  const stays = isCurrent && (!request.placedAt || placementFor(request, only));
-  return stays ? adjustment(request, only) : planRoll(request);
+  const kept = { ...request, asEarlierRelease: request.asEarlierRelease || hasPendingEffects(request) };
+  const stays = matchesRunning(only, kept) && (!request.placedAt || placementFor(request, only));
+  return stays ? adjustment(kept, only) : planRoll(request);
+}
+
+type Comparison = Pick<ChangeRequest, 'spec' | 'specified' | 'asEarlierRelease'>;
+
+/** True if the instances of a generation run the specification. */
+function matchesRunning(runs: Generation, request: Comparison): boolean {
+  const spec = specInEffect(request);
+  const applied = request.specified && withoutFormerlyIgnored(request.specified);
+  return runs.version === versionOf(spec) || isUnchangedLegacy(runs, spec, applied);
+}
+
+const versionOf = (spec: ServiceSpec): string => serviceVersionOf(servicePodSettingsOf(spec));
+
+/** True if the service is unchanged, but an earlier release started its instances and ignored some of its attributes. */
+export function hasPendingEffects(
+  request: Pick<ChangeRequest, 'spec' | 'specified' | 'running' | 'definedAs'>,
+): boolean {
+  const { spec, specified, running, definedAs } = request;
+  const [before, hostPort] = [withoutFormerlyIgnored(spec), serviceHostPort(spec)];
+  if (specified === undefined || isEqualJson(before, spec)) return false;
+  const isUnchanged = versionOf(spec) === versionOf(specified) && hostPort === serviceHostPort(specified);
+  const lacksPort = serviceHostPort(before) !== hostPort && definedAs?.workerPort === undefined;
+  return (
+    isUnchanged &&
+    (versionOf(before) !== versionOf(spec) || lacksPort) &&
+    running.some((runs) => runs.count > 0 && matchesRunning(runs, { ...request, asEarlierRelease: true }))
+  );
 }
 
 /** A placement that keeps the running instances on their nodes; `undefined` if one must move or none is recorded. */
@@ -148,7 +176,7 @@ export function planServiceChangeOrThrow(request: ChangeRequest): ServiceChange 
   if (change) return change;
   const { zone, service, spec, running } = request;
   const [only] = running.filter(({ count }) => count > 0);
-  const version = only?.version ?? serviceVersionOf(servicePodSettingsOf(spec));
+  const version = only?.version ?? versionOf(spec);
   const count = only?.count ?? 0;
   throw new ZonewrightError(
     'Conflict',
@@ -164,10 +192,10 @@ function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceCha
   const batch = options.batch ?? spec.strategy?.batch;
   // Scaling down is allowed even if the zone could no longer start this service.
   if (count > runs.count || count === 0) assertServiceCanRun(request);
-  const definition = routingDefinitionWithFqdns(service, spec, request.domain);
+  const definition = routingDefinitionWithFqdns(service, specInEffect(request), request.domain);
   const isDefined =
     isEqualJson(definition, definedAs) ||
-    (isLegacyVersion(runs, spec) && isLegacyDefinition(definedAs, definition));
+    (isLegacyVersion(runs, specInEffect(request)) && isLegacyDefinition(definedAs, definition));
   if (count === runs.count && isDefined && isEqualJson(spec, specified)) return undefined;
   const plan = {
     zone,
@@ -213,23 +241,33 @@ export const removedInstances = ({
 /** True if an earlier release started the `old` instances with arguments, variables or mounts that it had altered. */
 function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
   if (old.length === 0 || !hasValuesAlteredByOldReleases(specified)) return false;
-  const version = serviceVersionOf(servicePodSettingsOf(specified));
-  return !old.some((one) => one.version === version || isUnchangedLegacy(one, specified, specified));
+  const matches = (one: Generation, asEarlierRelease: boolean): boolean =>
+    matchesRunning(one, { spec: specified, specified, asEarlierRelease });
+  return !old.some((one) => matches(one, false) || matches(one, true));
 }
 
 /** Formats a service's planned change for approval. `specified` is the specification that was applied last. */
 export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
-    const isLegacy = specified !== undefined && change.old.some((one) => isLegacyVersion(one, specified));
+    const isLegacy =
+      specified !== undefined &&
+      change.old.some((one) => isLegacyVersion(one, withoutFormerlyIgnored(specified)));
     const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);
-    const values = specified === undefined || isCorrection ? formatContainerArgsAndEnv(change.spec) : [];
+    const hasNewEffects =
+      specified !== undefined &&
+      hasPendingEffects({ spec: specified, specified, running: change.old, definedAs: change.definedAs });
+    const values =
+      specified === undefined || isCorrection || hasNewEffects
+        ? formatContainerArgsAndEnv(withDockerOptionsAsAttributes(change.spec))
+        : [];
     return [
       formatRollPlan(change),
       ...values.map((line) => `  ${line}`),
       ...differences,
       ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),
       ...(isCorrection ? [`  ${ALTERED_VALUES_NOTE}`] : []),
+      ...(hasNewEffects ? [`  ${NEW_EFFECTS_NOTE}`] : []),
     ].join('\n');
   }
   const { service, runs, minAvailable, spec, placement } = change;

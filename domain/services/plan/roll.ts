@@ -11,6 +11,8 @@ import {
   assertMetricGateHasPrometheus,
   type RolloutSettings,
 } from './rollout-settings.ts';
+import { withDockerOptionsAsAttributes } from '../spec/docker-options.ts';
+import { specInEffect, type FormerlyIgnoredChoice } from '../spec/formerly-ignored.ts';
 import { formatServiceCredential } from '../spec/credentials.ts';
 import { assertNoServiceCredentials } from '../kubernetes/node-mounts.ts';
 import { formatServiceInstanceRange } from '../state/instances.ts';
@@ -50,7 +52,7 @@ export const rollOptionsSchema = z.strictObject({
 });
 export type RollOptions = z.output<typeof rollOptionsSchema>;
 
-export interface RollRequest {
+export interface RollRequest extends FormerlyIgnoredChoice {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -122,7 +124,7 @@ export const desiredPlacement = (
 export function planRoll(request: RollRequest): RollPlan {
   const { zone, service, spec, running, workers, options, definedAs, placedAt } = request;
   assertServiceCanRun(request);
-  const shape = servicePodSettingsOf(spec);
+  const shape = servicePodSettingsOf(specInEffect(request));
   const count = desiredInstanceCount(spec, workers);
   const placement = desiredPlacement(service, spec, workers);
   const version = serviceVersionOf(shape);
@@ -148,7 +150,7 @@ export function planRoll(request: RollRequest): RollPlan {
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape }),
     budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
-    definition: routingDefinitionWithFqdns(service, spec, request.domain),
+    definition: routingDefinitionWithFqdns(service, specInEffect(request), request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
     ...rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old }),
@@ -181,7 +183,7 @@ export function assertServiceCanRun(request: RollRequest): void {
   const { zone, service, spec, workers, images } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
   assertAllowedImages(service, spec, images);
-  assertAllowedMounts(service, spec, request.hostVolumes);
+  assertAllowedMounts(service, specInEffect(request), request.hostVolumes);
   if (!hasServicesAuthority) assertNoServiceCredentials(zone, service, spec);
   assertSecretVersions(service, spec);
   if (!isMonitored) assertMetricGateHasPrometheus(service, spec.strategy);
@@ -207,6 +209,9 @@ export function formatRollPlan(plan: RollPlan): string {
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
     `  nodes      ${placementNodesText(placement)}${formatPlacementChangeNote(placement, placedAt)}`,
     `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`,
+    ...(shape.static
+      ? ['  static     routers keep instances that fail their health check, on machines of 0.3.0 or later']
+      : []),
     ...spec.service_credentials.map(
       (one) => `  keys       ${formatServiceCredential(one)}, generated on each node`,
     ),
@@ -249,18 +254,15 @@ const WRITABLE = ['/srv', '/mnt'];
  * @param hostVolumes additional folders that the zone file allows for reading and writing
  * @throws {InvalidInput} naming each volume that the zone does not allow, and the setting that would
  */
-function assertAllowedMounts(
-  service: string,
-  { containers }: ServiceSpec,
-  hostVolumes: readonly string[] = [],
-): void {
-  const issues = containers.flatMap(({ volumes }, index) =>
+function assertAllowedMounts(service: string, spec: ServiceSpec, hostVolumes: readonly string[] = []): void {
+  const issues = withDockerOptionsAsAttributes(spec).containers.flatMap(({ volumes }, index) =>
     Object.entries(volumes).flatMap(([source, target]) => {
       const { readOnly } = parseMountTarget(target);
       const allowed = [...(readOnly ? READABLE : WRITABLE), ...hostVolumes];
       if (isWithinFolders(source, allowed)) return [];
       const expected = `a path in ${allowed.join(', ')}${readOnly ? '' : ' for ":rw"'}; "hostVolumes" in the zone's file allows others`;
-      return [{ path: `${service}.containers[${index}].volumes`, value: source, expected }];
+      const attribute = spec.containers[index]?.volumes[source] === undefined ? 'docker_options' : 'volumes';
+      return [{ path: `${service}.containers[${index}].${attribute}`, value: source, expected }];
     }),
   );
   if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);

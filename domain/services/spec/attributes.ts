@@ -76,8 +76,8 @@ export const containerSchema = z.strictObject({
     .union([z.string(), z.array(z.string())])
     .optional()
     .meta({
-      deprecated: true,
-      description: 'Deprecated: has no effect. Most Docker options have an attribute of their own.',
+      description:
+        'Options of "docker run", as a line or a list. Those with a counterpart in Kubernetes are translated, and the others are refused. Default: none.',
     }),
   args: z
     .union([z.array(z.string()), z.string()])
@@ -128,7 +128,8 @@ export const publicEndpoint = z.strictObject({
       'The service is published as <name>.<domain>, where the domain is "https.domain" of the zone file, or else the zone\'s own.',
   }),
   type: discovery.optional().meta({
-    description: 'Has no effect: HAProxy routers always send traffic to the instances that are serving.',
+    description:
+      '"dynamic" routes only to the instances that pass their health check. "static" keeps routing to an instance that fails it, as long as it accepts connections. Default: dynamic.',
   }),
   port: port.meta({
     description: 'The container port to route to. With scheme "tcp", borders listen on the same port.',

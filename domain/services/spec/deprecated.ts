@@ -5,24 +5,7 @@ import { defaultSoakSeconds } from '../plan/rollout-settings.ts';
 import type { RollOptions } from '../plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from './service.ts';
 import { unitPort } from '../kubernetes/unit.ts';
-import { splitShellWordsLeniently } from './shell-words.ts';
-
-/** The attribute that replaces each option of https://docs.docker.com/reference/cli/docker/container/run/ */
-const ATTRIBUTES: Readonly<Record<string, string>> = {
-  e: 'environment',
-  env: 'environment',
-  m: 'resources.memory',
-  memory: 'resources.memory',
-  cpus: 'resources.cpu',
-  u: 'user',
-  user: 'user',
-  v: 'volumes',
-  volume: 'volumes',
-  mount: 'volumes',
-  p: 'host_port',
-  publish: 'host_port',
-  expose: 'port',
-};
+import { refusedDockerOptionNotes, translateDockerOptions } from './docker-options.ts';
 
 /** True for a valid service with neither containers nor a port, which describes nothing that could run. */
 function isIdle(service: unknown): boolean {
@@ -47,9 +30,9 @@ export function servicesDeprecationNotes(services: unknown): string[] {
   return entriesOf(services).flatMap(([name, service]) => {
     if (isIdle(service))
       return [`service "${name}" has neither containers nor a port, and is ignored: remove it`];
-    const containers = serviceSchema.safeParse(service).data?.containers ?? [];
+    const spec = isFirstReleaseService(service) ? serviceSchema.safeParse(service).data : undefined;
     return [
-      ...containers.flatMap((container) => dockerOptionsNotes(name, container)),
+      ...(spec ? refusedDockerOptionNotes(spec) : []).map((note) => `service "${name}": ${note}`),
       ...(isMachineName(name)
         ? [
             `service "${name}" does not get the DNS name ${name}.zone.local, which is reserved for machines: rename the service`,
@@ -59,18 +42,41 @@ export function servicesDeprecationNotes(services: unknown): string[] {
   });
 }
 
-function dockerOptionsNotes(
-  service: string,
-  { name, docker_options: given }: ServiceSpec['containers'][number],
-): string[] {
-  const options = typeof given === 'string' ? splitShellWordsLeniently(given) : (given ?? []);
-  if (options.length === 0) return [];
-  const replacements = options.flatMap((option) => {
-    const [flag, key = ''] = /^--?([a-z-]+)/.exec(option) ?? [];
-    return Object.hasOwn(ATTRIBUTES, key) ? [`use "${ATTRIBUTES[key]}" for ${flag}`] : [];
+const FIRST_RELEASE_KEYS = {
+  service: `containers drain_seconds health min_available monitoring_endpoints num_instances public_endpoints
+    scheduling_group service_credentials`.split(/\s+/),
+  container: ['args', 'docker_options', 'image', 'name', 'port', 'volumes'],
+};
+
+/** True if an unparsed service and its containers have only the keys that 0.1.0 knew. */
+function isFirstReleaseService(service: unknown): boolean {
+  const hasOnly = (keys: readonly string[], value: unknown): boolean =>
+    entriesOf(value).every(([key]) => keys.includes(key));
+  const { containers } = Object.fromEntries(entriesOf(service));
+  return (
+    hasOnly(FIRST_RELEASE_KEYS.service, service) &&
+    [containers].flat().every((container) => hasOnly(FIRST_RELEASE_KEYS.container, container))
+  );
+}
+
+/**
+ * Checks that all `docker_options` of unparsed services can be translated. 0.1.0 accepted and ignored any option, and
+ * 0.2.0 accepted none, so only a service that could have been written for 0.1.0 gets a note instead.
+ *
+ * @throws {InvalidInput} naming each option that is refused, with the reason
+ */
+export function assertDockerOptionsTranslate(services: unknown, file: string): void {
+  const issues = entriesOf(services).flatMap(([name, service]) => {
+    const spec = isFirstReleaseService(service) ? undefined : serviceSchema.safeParse(service).data;
+    return (spec ? translateDockerOptions(spec).refused : []).map(({ container, option, reason }) => ({
+      path: `${name}.containers[${container}].docker_options`,
+      value: option,
+      expected: reason.startsWith('expected ')
+        ? reason.slice('expected '.length)
+        : `options without this one: ${reason}`,
+    }));
   });
-  const advice = [...new Set(replacements)].join(', ') || 'remove it';
-  return [`"docker_options" of container "${name}" in service "${service}" has no effect: ${advice}`];
+  if (issues.length > 0) throw new InvalidInput(file, issues);
 }
 
 /** A feature flag that a border reports if its DNS server never resolves a machine name to a service of that name. */
@@ -102,21 +108,27 @@ export function assertNoMachineImpersonation(
 }
 
 /**
- * Computes a plan, and retries without `options.soakSeconds` if only that matches the approved hash. `--plan --json`
- * prints the option's default, as 0.1.0 did, next to the hash of the plan without it, and programs pass both back.
- * Otherwise the options are hashed as given, because a CLI and workers of different releases must compute the same hash.
+ * Computes a plan, or the variant of it that matches the approved hash:
+ *
+ * - without `options.soakSeconds`. `--plan --json` prints the option's default, as 0.1.0 did, next to the hash of the
+ *   plan without it, and programs pass both back. Otherwise the options are hashed as given, because a CLI and workers
+ *   of different releases must compute the same hash.
+ * - as the CLI of 0.2.0 computes it, which ignores `docker_options` and the `type` of public endpoints.
  *
  * @param specsOf the services that a plan changes
  */
 export function computePlanMatchingApproval<Plan extends { readonly hash: string }>(
   { options, approvedPlan }: { readonly options: RollOptions; readonly approvedPlan?: string | undefined },
-  planWith: (options: RollOptions) => Plan,
+  planWith: (options: RollOptions, asEarlierRelease: boolean) => Plan,
   specsOf: (plan: Plan) => readonly ServiceSpec[],
 ): Plan {
-  const plan = planWith(options);
+  const plan = planWith(options, false);
   if (approvedPlan === undefined || approvedPlan === plan.hash) return plan;
   const { soakSeconds, ...others } = options;
-  if (specsOf(plan).some(({ strategy }) => defaultSoakSeconds(strategy) !== soakSeconds)) return plan;
-  const printed = planWith(others);
-  return printed.hash === approvedPlan ? printed : plan;
+  const hasDefaultSoak = specsOf(plan).every(({ strategy }) => defaultSoakSeconds(strategy) === soakSeconds);
+  const variants = [
+    planWith(options, true),
+    ...(hasDefaultSoak ? [planWith(others, false), planWith(others, true)] : []),
+  ];
+  return variants.find(({ hash }) => hash === approvedPlan) ?? plan;
 }

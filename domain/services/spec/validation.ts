@@ -8,7 +8,6 @@ import { CREDENTIALS_MOUNT_PATH, EXTRA_SAN_PATTERN, credentialCertificateKinds }
 import { serviceAndOAuth2Secrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
 import { SECRETS_MOUNT_PATH, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
-import { serviceHostPort } from '../kubernetes/shape.ts';
 import { metricGateUrlProblem } from './strategy.ts';
 import { unitPort } from '../kubernetes/unit.ts';
 import { findInvalidContainerValues } from './values.ts';
@@ -263,7 +262,8 @@ export function claimConflictErrors(services: Readonly<Record<string, ServiceSpe
   return Object.entries(services).flatMap(([service, spec]) => {
     const { public_endpoints: all } = spec;
     const published = all.find(({ scheme }) => scheme === 'tcp');
-    const workerPort = serviceHostPort(spec);
+    // A port that only `docker_options` publish is checked in the plan, which knows whether they are in effect.
+    const workerPort = spec.containers.find((one) => one.host_port !== undefined)?.host_port;
     const wanted = { publicNames: all.map(({ name }) => name), hostPort: published?.port, workerPort };
     const rivals = [service, ...claimsOf(wanted)].flatMap((claim) => [
       holders.get(claim) ?? '',
