@@ -29,10 +29,6 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
     '$1 is not reachable from outside the zone: it is not in "border.publicPorts"',
   ],
   [
-    /^(\S+): type of public_endpoints changes nothing: routers always follow the instances$/,
-    '$1: "type" in public_endpoints has no effect: routers always route to the registered instances',
-  ],
-  [
     /^(\S+: public endpoint "\S+") is https, by default or as it says, and is not published: .*$/,
     '$1 is not published: its scheme is https (the default), but the zone file has no "https"; set "scheme: http" to publish it without TLS',
   ],

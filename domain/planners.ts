@@ -234,7 +234,11 @@ export const planners = {
     const zoneState = await sources.ground(request.zone);
     return computePlanMatchingApproval(
       request,
-      (options) => planServiceChangeOrThrow(buildChangeRequest(zoneState, { ...request, options }, running)),
+      (options, asEarlierRelease) =>
+        planServiceChangeOrThrow({
+          ...buildChangeRequest(zoneState, { ...request, options }, running),
+          asEarlierRelease,
+        }),
       ({ spec }) => [spec],
     );
   },
@@ -246,7 +250,8 @@ export const planners = {
     const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
     const plan = computePlanMatchingApproval(
       request,
-      (options) => planApply({ ground: zoneState, services, ...request, options }),
+      (options, asEarlierRelease) =>
+        planApply({ ground: zoneState, services, ...request, options, asEarlierRelease }),
       ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
     );
     return { ...plan, outline: summarizeApplyPlan(plan) };

@@ -3,6 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
 import {
+  assertDockerOptionsTranslate,
   servicesDeprecationNotes,
   withoutUnrunnableServices,
 } from '../../domain/services/spec/deprecated.ts';
@@ -29,7 +30,9 @@ export async function readServices(file: UserDocument): Promise<ServicesSpec> {
       },
     ]);
   for (const note of servicesDeprecationNotes(written)) printDeprecationWarning(`${path}: ${note}`);
-  return parse(servicesSchema, withoutUnrunnableServices(written), path);
+  const services = parse(servicesSchema, withoutUnrunnableServices(written), path);
+  assertDockerOptionsTranslate(written, path);
+  return services;
 }
 
 /**
