@@ -21,7 +21,7 @@ const [OLD, NEW] = ['1.33.4', '1.34.3'];
 const NO_QUESTIONS = ['--yes', '--on-failure', 'roll-back'];
 
 suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
-  const zone = new OwnZone(16);
+  const zone = new OwnZone(10);
   const id = `update-${zone.name}`;
   let canaries: Canaries;
   let load: LoadGenerator;
