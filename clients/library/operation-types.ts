@@ -13,6 +13,8 @@ export interface OperationInputs {
     readonly instanceType?: string | undefined;
     /** The availability zone of the EC2 instance that builds the image. */
     readonly availabilityZone?: string | undefined;
+    /** Apply the distribution's security updates, even if the image is already baked. */
+    readonly securityUpdates?: boolean | undefined;
   };
   readonly CreateZone: {
     /** The path of a zone file. */
@@ -35,6 +37,8 @@ export interface OperationInputs {
     readonly zoneProxy?: boolean | undefined;
     /** Apply these entries of `resources` even if they seem unchanged. */
     readonly reapply?: readonly string[] | undefined;
+    /** Like `image`, but bake it again with the distribution's security updates. */
+    readonly securityUpdates?: boolean | undefined;
   };
   readonly UpgradeZone: {
     /** The name of the zone to replace. */
@@ -203,6 +207,18 @@ export interface OperationInputs {
     readonly force?: boolean | undefined;
     /** With `disarm`: also clear CORRUPT alarms. This does not repair the data. */
     readonly corrupt?: boolean | undefined;
+  };
+  readonly RotateKeys: {
+    /** The name of the zone, e.g. `zone03`. */
+    readonly zone: string;
+    /** What to replace. Required without `resume`. */
+    readonly targets?: readonly string[] | undefined;
+    /** Continue the rotation that is under way. */
+    readonly resume?: boolean | undefined;
+    /** The last phase to run. Default: all that remain. */
+    readonly until?: 'trust' | 'use' | 'drop' | undefined;
+    /** Restart the pods that know only the old Kubernetes CA. Default: true. */
+    readonly restartPods?: boolean | undefined;
   };
   readonly EtcdRestore: {
     /** The name of the zone, e.g. `zone03`. */
@@ -479,6 +495,25 @@ export interface OperationResults {
     } & {
       readonly cluster: 'discovery' | 'kubernetes';
     })[];
+  };
+  readonly RotateKeys: {
+    readonly zone: string;
+    readonly targets: readonly (
+      | 'discovery-ca'
+      | 'etcd-ca'
+      | 'front-proxy-ca'
+      | 'kubernetes-ca'
+      | 'machine-keys'
+      | 'secrets-encryption'
+      | 'service-account'
+      | 'services-ca'
+      | 'ssh-hosts-ca'
+      | 'ssh-people-ca'
+    )[];
+    /** The phases that this operation ran. */
+    readonly phases: readonly ('drop' | 'trust' | 'use')[];
+    /** The phases that remain. Empty if the rotation is complete. */
+    readonly left: readonly ('drop' | 'trust' | 'use')[];
   };
   readonly EtcdRestore: {
     readonly zone: string;
