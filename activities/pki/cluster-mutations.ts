@@ -95,7 +95,10 @@ async function collect<T extends { metadata?: V1ObjectMeta }>(
   let next: string | undefined;
   do {
     const { items, metadata } = await list({ limit: PAGE_SIZE, ...(next && { _continue: next }) });
-    found.push(...items.filter(matches).map((item) => ({ ...item.metadata, managedFields: [] })));
+    for (const { metadata: object = {} } of items.filter(matches)) {
+      delete object.managedFields;
+      found.push(object);
+    }
     next = metadata?._continue;
   } while (next);
   return found;

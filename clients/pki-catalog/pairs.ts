@@ -99,7 +99,10 @@ export function deckhandFile(
   existing: readonly SiteDocument[],
 ): OutputFile {
   const documents = new Map(
-    existing.map(({ schema, name, whole }, at) => [`${schema} ${name ?? at}`, whole]),
+    existing.map(({ schema, name, whole }, at) => [
+      `${String(schema)} ${typeof name === 'string' ? name : at}`,
+      whole,
+    ]),
   );
   for (const { kind, name, pair } of pairs)
     for (const half of ['public', 'private'] as const) {

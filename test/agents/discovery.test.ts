@@ -293,7 +293,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       presence.report('web', 2, two.address, pod);
       const look = async () => {
         const answers = await Promise.all(
-          Array.from({ length: 6 }, async () => (await httpGet('web.x')).lines[0]),
+          Array.from({ length: 6 }, async () => (await httpGet('web.x')).lines[0] ?? ''),
         );
         const records = (await root.getAll().prefix('/skydns/local/zone/web/').keys()).length;
         const routing = await readServiceRouting(rootAccess, 'web');
