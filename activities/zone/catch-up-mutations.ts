@@ -10,7 +10,8 @@ import { createResourceOnce, deleteStepResources } from '../runtime/handler-acti
 import { asActivity } from '../runtime/failures.ts';
 
 /** Resource kinds that exist only in etcd and are identified by name. */
-export type EtcdOnlyKind = 'discovery-member' | 'service-definition' | 'node-admission' | 'node';
+export type EtcdOnlyKind =
+  'discovery-member' | 'service-definition' | 'service-placement' | 'node-admission' | 'node';
 
 export interface ResourceBatch<K extends EtcdOnlyKind = EtcdOnlyKind> {
   readonly kind: K;

@@ -134,7 +134,7 @@ export const GATE_FILES = {
     'test/zone/encryption.test.ts': 9,
     'test/zone/hardening.test.ts': 8,
     'test/zone/rotation.test.ts': 23,
-    'test/zone/kubernetes-upgrade.test.ts': 16,
+    'test/zone/kubernetes-upgrade.test.ts': 22,
     'test/zone/five-directors.test.ts': 3,
     'test/zone/lost-directors.test.ts': 10,
     'test/zone/self-restore.test.ts': 3,

@@ -9,6 +9,7 @@ import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
+import { readRecordedServices } from '../manifest/services.ts';
 import { catchUpWithRotation } from './restore-keys.ts';
 
 interface Restored {
@@ -93,6 +94,21 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<voi
   const unknown = running.filter(({ instanceId }) => !known.includes(instanceId));
   await register(operation, zone, running, unknown);
   await admit(operation, place, patched('restore-admits-all') ? running : unknown);
+  if (unknown.length > 0 && patched('restore-places-services')) await placeServices(operation, place);
+}
+
+/** A node that joined since the backup registers without the labels that let the pods of services run on it. */
+async function placeServices(operation: Operation, { zone, bucket }: Place): Promise<void> {
+  const services = await operation.read['services.names']({ bucket, zone }, 'listing the services');
+  const recorded = await readRecordedServices(operation, { bucket, zone }, services);
+  await applyMissedChangesToEtcd(operation, zone, 'add', {
+    step: 'nodes/placements',
+    kind: 'service-placement',
+    summary: 'labelling the nodes that services are placed on',
+    plans: Object.entries(recorded).flatMap(([service, { placement }]) =>
+      placement ? { service, placement } : [],
+    ),
+  });
 }
 
 const idsOf = (workers: readonly Worker[]): string[] => workers.map(({ instanceId }) => instanceId);

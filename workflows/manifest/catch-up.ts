@@ -7,6 +7,7 @@ const BATCH_SIZES: Readonly<Record<EtcdOnlyKind, number>> = {
   'discovery-member': 25,
   'node-admission': 25,
   'service-definition': 10,
+  'service-placement': 10,
   node: 50,
 };
 
