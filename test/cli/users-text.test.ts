@@ -162,7 +162,7 @@ suite('--grep', () => {
   );
 
   test('every command passes the pattern on as it was typed', () => {
-    assert.equal(parsers.length, 3);
+    assert.equal(parsers.length, 4);
     for (const parseArg of parsers) {
       for (const pattern of ['(?i)error', '(?is)a.b', 'GET /a/b'])
         assert.equal(parseArg(pattern, ''), pattern);
