@@ -9,7 +9,7 @@ import {
   type RequestedApi,
   type KindInApiVersion,
   type RemovedApiUses,
-} from '../../domain/zone/kubernetes/removed-apis.ts';
+} from '../../domain/objects/removed-apis.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import { sendApiServerGetRequest, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {

@@ -8,11 +8,7 @@ import { versionTags } from '../../domain/image/plan.ts';
 import { nameOf } from '../../domain/objects/object.ts';
 import { objectListOf } from '../../domain/objects/summary.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
-import {
-  isAmongKinds,
-  kindsRemovedBy,
-  type RemovedApiUses,
-} from '../../domain/zone/kubernetes/removed-apis.ts';
+import { isAmongKinds, kindsRemovedBy, type RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { UpdatePlan, UpdateRequest } from '../../domain/zone/operations/update.ts';
 import {

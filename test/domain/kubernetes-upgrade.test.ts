@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseStoredDocument } from '../../domain/store/formats.ts';
-import { REMOVED_KINDS } from '../../domain/zone/kubernetes/removed-apis.ts';
+import { REMOVED_KINDS } from '../../domain/objects/removed-apis.ts';
 import { planJoin, type JoinPlan } from '../../domain/zone/operations/join.ts';
 import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';

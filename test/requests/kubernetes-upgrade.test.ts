@@ -9,7 +9,7 @@ import type { Client } from '@temporalio/client';
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { prepareUpdateZone, type UpdateOptions } from '../../clients/requests/update-zone.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
-import type { RemovedApiUses } from '../../domain/zone/kubernetes/removed-apis.ts';
+import type { RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import { withKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

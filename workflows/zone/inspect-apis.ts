@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { parse } from '../../domain/input/parse.ts';
-import { kindsRemovedBy, type RemovedApiUses } from '../../domain/zone/kubernetes/removed-apis.ts';
+import { kindsRemovedBy, type RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import { kubernetesVersion } from '../../domain/zone/spec/fields.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 

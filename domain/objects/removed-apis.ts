@@ -1,6 +1,6 @@
 /** The built-in APIs that Kubernetes versions remove, and how to recognize their use. */
-import type { ObjectList } from '../../objects/summary.ts';
-import { minorVersionOf } from '../spec/versions.ts';
+import type { ObjectList } from './summary.ts';
+import { minorVersionOf } from '../zone/spec/versions.ts';
 
 /**
  * The kinds that each minor version stops serving, by API version. The source is the Go module `k8s.io/api`: a kind is
