@@ -11,36 +11,25 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 
 /**
- * Whether `start: ['*']` covers a type in a rule without `allowDestructive`. It covers the types that Slack has always
- * offered, and those that delete and overwrite nothing. A new type must not widen an existing rule unnoticed.
+ * The types that `start: ['*']` covers in a rule without `allowDestructive`: those that Slack has always offered, and those
+ * that delete and overwrite nothing. A new type is left out until it is listed, so it cannot widen an existing rule unnoticed.
  */
-const IS_IN_WILDCARD: Readonly<Record<OperationType, boolean>> = {
-  BakeAmi: true,
-  CheckDrift: true,
-  CreateZone: true,
-  EtcdBackupRestore: true,
-  LabelNode: true,
-  NodeJoin: true,
-  NodeRemove: true,
-  NodeReplace: true,
-  PromoteZone: true,
-  ProveBackup: true,
-  RecoverZone: true,
-  RecoveryDrill: true,
-  RollingServiceUpdate: true,
-  UpgradeZone: true,
-  AdoptZone: false,
-  ApplyServices: false,
-  CleanUp: false,
-  DestroyZone: false,
-  EtcdRestore: false,
-  MaintainEtcd: false,
-  MigrateZone: false,
-  RestoreObjects: false,
-  RotateKeys: false,
-  UpdateZone: false,
-  WipeZone: false,
-};
+const WILDCARD_TYPES: readonly OperationType[] = [
+  'BakeAmi',
+  'CheckDrift',
+  'CreateZone',
+  'EtcdBackupRestore',
+  'LabelNode',
+  'NodeJoin',
+  'NodeRemove',
+  'NodeReplace',
+  'PromoteZone',
+  'ProveBackup',
+  'RecoverZone',
+  'RecoveryDrill',
+  'RollingServiceUpdate',
+  'UpgradeZone',
+];
 
 const typeNames = Object.keys(operations);
 const types = z
@@ -116,7 +105,8 @@ function grants(
   return start.includes(type) || (start.includes('*') && (allowDestructive || !isDestructive(type)));
 }
 
-const isDestructive = (type: string): boolean => IS_IN_WILDCARD[type as OperationType] === false;
+const isDestructive = (type: string): boolean =>
+  typeNames.includes(type) && !WILDCARD_TYPES.includes(type as OperationType);
 
 /** The error for a user who lacks a permission. It names the rule that would grant it. */
 export function permissionRefusal(user: string, permission: Permission, type: string): ClientError {
