@@ -21,7 +21,7 @@ const ADMIN_ONLY_PATH = `/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/
 
 type Activities = Readonly<Record<string, (input: object) => Promise<unknown>>>;
 
-/** Creates activities with `create`. Those that need `cluster-admin` are created anew for each call, with that access. */
+/** Creates activities with `create`. Those that need `cluster-admin` are created again for each call, with that access. */
 export function withAdminAccess<A extends object>(
   settings: ZoneConnectionSettings,
   create: (settings: ZoneConnectionSettings) => A,
