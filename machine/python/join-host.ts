@@ -83,12 +83,19 @@ def claim(session):
     raise RuntimeError(said)
 
 
+def is_ready():
+    """The join agent keeps running after the join, so the state of its unit says nothing. It logs each phase that it enters."""
+    invocation = subprocess.check_output(["systemctl", "show", "--value", "--property=InvocationID", UNIT], text=True).strip()
+    log = subprocess.run(["journalctl", "--output=cat", "_SYSTEMD_INVOCATION_ID=" + invocation], capture_output=True)
+    return b"ready" in log.stdout.splitlines()
+
+
 def joined(session):
     session.run("systemctl", "restart", UNIT)
     journal = subprocess.Popen(["journalctl", "--follow", "--since=-2s", "--output=cat", "--unit", UNIT])
     try:
         for _ in range(900):
-            if subprocess.check_output(["systemctl", "show", "--value", "--property=SubState", UNIT]).strip() == b"exited":
+            if is_ready():
                 return
             time.sleep(1)
         raise RuntimeError('it is not ready after 15 minutes: "journalctl -u %s" says why' % UNIT)
