@@ -331,8 +331,9 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
     assert.equal((JSON.parse(destroyed.stdout) as { state: string }).state, 'done');
     assert.match(destroyed.stderr, /− network\/vpc/);
     const now = await inventory();
+    // These two prefixes have more objects now.
     assert.deepEqual(
-      without(empty, now).filter((item) => !/\/recipes \(/.test(item)),
+      without(empty, now).filter((item) => !/\/(recipes|operations\/\.by-end) \(/.test(item)),
       [],
     );
     const expected =

@@ -178,9 +178,11 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     const context = loadContext('sandbox');
     const lost = new DeleteObjectCommand({ Bucket: context.store.bucket, Key: manifestKey(ZONE) });
     await withAws(context, (aws) => aws.s3.send(lost));
-    const all = await inventory();
+    // The directors keep uploading their audit logs.
+    const withoutAuditLog = async () => (await inventory()).filter((one) => !one.includes('/audit/'));
+    const all = await withoutAuditLog();
     assert.match((await good('zone', 'wipe', ZONE, '--plan')).stdout, new RegExp(named('border-1').id));
-    assert.deepEqual(await inventory(), all);
+    assert.deepEqual(await withoutAuditLog(), all);
     await good('zone', 'wipe', ZONE, '--yes');
     const left = (await inventory()).filter((one) => !atStart.includes(one) && !OUTLIVES_ZONE.test(one));
     assert.deepEqual(left, []);

@@ -34,8 +34,11 @@ export function maskRunSpecific(text: string, own: readonly string[] = []): stri
 /** A zone without a manifest, for tests of `zone wipe`. */
 export const LOST_ZONE = 'zone14';
 
-/** Only the first run creates these: content-addressed objects, the environment's record, and a wiped zone's fence. */
-const CREATED_ONCE = new RegExp(`^[^/]+/(services|zones/${LOST_ZONE})?$`);
+/**
+ * Only the first run creates these prefixes: content-addressed objects, the index of operation records, the environment's
+ * record, and a wiped zone's fence.
+ */
+const CREATED_ONCE = new RegExp(`^[^/]+/(services|operations/[.]by-end|zones/${LOST_ZONE})?$`);
 
 /** A director uploads its audit log on a timer, so a short run may or may not leave one. */
 const isAuditLog = ({ kind, id }: InventoryItem): boolean => kind === 's3-prefix' && id.includes('/audit/');
