@@ -46,7 +46,7 @@ ${ready.join('\n')}
 
 backend busy
   balance leastconn
-  default-server check inter 2s fastinter 500ms downinter 1s fall 2 rise 1
+  default-server check inter 2s fastinter 500ms downinter 1s fall 2 rise 1 on-marked-down shutdown-sessions
 ${cluster.directors.map(serverLine).join('\n')}
 `;
   return { path: '/etc/zonewright/api-proxy.cfg', text };

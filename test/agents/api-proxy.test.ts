@@ -18,6 +18,7 @@ import { apiProxyConfig } from '../../agents/configs/api-proxy.ts';
 import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
+import { until } from '../system/until.ts';
 import { unpackHaproxy } from './haproxy.ts';
 import { DOMAIN, machineConfig, makeRoot, SERVICE_CIDR } from './machine-fixture.ts';
 
@@ -36,7 +37,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
       },
     );
     assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 6/);
+    assert.match(stdout, /pass 7/);
   });
 } else {
   insideNamespace();
@@ -69,7 +70,8 @@ function insideNamespace(): void {
       notBefore: new Date(Date.now() - 60_000),
       serial: newSerial(),
     });
-    const server = createServer({ key, cert }, ({ url }, response) => {
+    // A handshake that a power failure interrupts would keep this process alive for two minutes.
+    const server = createServer({ key, cert, handshakeTimeout: 10_000 }, ({ url }, response) => {
       response.statusCode = url === '/readyz' && directors.get(slot)?.ready === false ? 500 : 200;
       response.end(`director-${slot}`);
     });
@@ -103,6 +105,22 @@ function insideNamespace(): void {
     }
   };
   const nft = (text: string): void => void execFileSync('nft', ['-f', '-'], { input: text });
+
+  function cutOffFirstDirector(): void {
+    const silent = ['daddr', 'saddr'].map((side) => `ip ${side} ${SLOTS[0]} drop`).join('\n');
+    nft(`table ip cut {\nchain in {\ntype filter hook input priority 0;\n${silent}\n}\n}`);
+  }
+
+  /** Holds connections open to each director, as watches do. */
+  async function holdConnections() {
+    const held = Array.from({ length: 6 }, () => {
+      const socket = connect({ port: 6443, host: '127.0.0.1', ca: authority.certificatePem });
+      socket.on('error', () => undefined);
+      return socket;
+    });
+    await Promise.all(held.map((socket) => new Promise((resolve) => socket.once('secureConnect', resolve))));
+    return held;
+  }
 
   before(async () => {
     authority = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
@@ -148,18 +166,11 @@ function insideNamespace(): void {
   });
 
   test('after a power failure the proxy closes dead connections and fails over within five seconds', async (t) => {
-    // Hold connections open to each director, as watches do.
-    const held = Array.from({ length: 4 }, () => {
-      const socket = connect({ port: 6443, host: '127.0.0.1', ca: authority.certificatePem });
-      socket.on('error', () => undefined);
-      return socket;
-    });
-    await Promise.all(held.map((socket) => new Promise((resolve) => socket.once('secureConnect', resolve))));
+    const held = await holdConnections();
     let cutAt = 0;
     for (const socket of held) socket.once('close', () => (cutAt = Date.now()));
     const start = Date.now();
-    const silent = ['daddr', 'saddr'].map((side) => `ip ${side} ${SLOTS[0]} drop`).join('\n');
-    nft(`table ip cut {\nchain in {\ntype filter hook input priority 0;\n${silent}\n}\n}`);
+    cutOffFirstDirector();
     let slowest = 0;
     let failed = 0;
     while (Date.now() - start < 6_000) {
@@ -195,5 +206,16 @@ function insideNamespace(): void {
     for (const slot of [0, 1]) directors.get(slot)!.ready = false;
     await sleep(3_000);
     await waitForResponders('director-0', 'director-1', 'director-2');
+  });
+
+  test('a power failure also closes the connections that were made while no director was ready', async (t) => {
+    const held = await holdConnections();
+    t.after(() => held.forEach((socket) => socket.destroy()));
+    cutOffFirstDirector();
+    await until('a connection to be closed', 15, async () => held.some(({ closed }) => closed));
+    assert.ok(
+      held.some(({ closed }) => !closed),
+      'connections to the other directors stay open',
+    );
   });
 }
