@@ -2,6 +2,7 @@
 import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import pLimit from 'p-limit';
 import { formatAmzTime, sha256, computeSignature, UNSIGNED_PAYLOAD } from '../iam/signature.ts';
 
 export interface S3Request {
@@ -41,6 +42,11 @@ export class S3Server {
   readonly #secret: string;
   readonly #region: string;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 64 });
+  /**
+   * Runs deletions one at a time. The server removes a folder once it is empty, even while another deletion is moving a
+   * key's previous version back into it. That deletion then fails and loses the key's other versions.
+   */
+  readonly #deletions = pLimit(1);
 
   constructor(url: string, accessKeyId: string, secret: string, region: string) {
     this.#url = new URL(url);
@@ -50,7 +56,12 @@ export class S3Server {
   }
 
   /** Forwards a request. The caller must consume the response body. */
-  async send(incoming: S3Request): Promise<IncomingMessage> {
+  send(incoming: S3Request): Promise<IncomingMessage> {
+    const deletes = incoming.method === 'DELETE' || incoming.query.has('delete');
+    return deletes ? this.#deletions(() => this.#forward(incoming)) : this.#forward(incoming);
+  }
+
+  async #forward(incoming: S3Request): Promise<IncomingMessage> {
     const { query, headers } = this.#signed(incoming);
     const search = [...query].map(([name, value]) => `${encode(name)}=${encode(value)}`).join('&');
     const outgoing = request({
