@@ -96,6 +96,7 @@ suite('histories and payloads stay small in a large zone', () => {
       rebooted: 499,
       'waited for': 499,
       'nodes/joined': 499,
+      'nodes/placements': 200,
       'discovery/routers': 501,
     });
   });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { defaultPayloadConverter } from '@temporalio/common';
 import type { Explanation } from '../../domain/explain.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import {
@@ -174,9 +175,14 @@ test('back-to-back waits write one memo update each', async () => {
   const run = await frame.start('ToyWaits');
   await run.handle.result();
   const { events } = await run.handle.fetchHistory();
-  const notes = (events ?? []).filter((event) => event.workflowPropertiesModifiedEventAttributes);
-  // One for each of the five waits, one at the end, and possibly one at the start.
-  assert.ok(notes.length >= 6 && notes.length <= 7, `${notes.length} notes`);
+  const headlines = (events ?? [])
+    .flatMap(
+      (event) => event.workflowPropertiesModifiedEventAttributes?.upsertedMemo?.fields?.['explain'] ?? [],
+    )
+    .map((memo) => defaultPayloadConverter.fromPayload<{ headline: string }>(memo).headline);
+  const waits = [1, 2, 3, 4, 5].map((thing) => `waits for thing ${thing}`);
+  // The second update adds who approved the operation.
+  assert.deepEqual(headlines, ['running', 'running', ...waits, 'done']);
   const states = (events ?? []).filter((event) => event.upsertWorkflowSearchAttributesEventAttributes);
   assert.ok(states.length <= 4, `${states.length} changes of search attributes`);
 });
