@@ -181,8 +181,11 @@ test('back-to-back waits write one memo update each', async () => {
     )
     .map((memo) => defaultPayloadConverter.fromPayload<{ headline: string }>(memo).headline);
   const waits = [1, 2, 3, 4, 5].map((thing) => `waits for thing ${thing}`);
-  // The second update adds who approved the operation.
+  // The updates before the first wait record the operation's actors.
   assert.deepEqual(headlines, ['running', 'running', ...waits, 'done']);
-  const states = (events ?? []).filter((event) => event.upsertWorkflowSearchAttributesEventAttributes);
-  assert.ok(states.length <= 4, `${states.length} changes of search attributes`);
+  const states = (events ?? [])
+    .map((event) => event.upsertWorkflowSearchAttributesEventAttributes?.searchAttributes?.indexedFields)
+    .flatMap((fields) => fields?.[SEARCH_ATTRIBUTES.state] ?? [])
+    .flatMap((state) => defaultPayloadConverter.fromPayload<string[]>(state));
+  assert.deepEqual(states, ['running', 'waiting', 'done']);
 });
