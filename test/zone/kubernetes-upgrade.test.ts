@@ -59,7 +59,8 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
   async function abortUpgradeAt(step: RegExp): Promise<string> {
     await good('zone', 'update', newFile(), ...NO_QUESTIONS, '--detach');
     await waitForOperationStep({ id, step });
-    await good('op', 'abort', id, '--yes');
+    // An abort is refused while a machine is being terminated.
+    await until('the abort to be accepted', 60, () => good('op', 'abort', id, '--yes'));
     const { stdout, stderr } = await run('op', 'show', id, '--follow');
     return stdout + stderr;
   }
