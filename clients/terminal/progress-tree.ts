@@ -65,7 +65,7 @@ function groupLines({ name, steps }: Group, options: StepTreeOptions, folded: bo
   if (steps.length === 1 && only) return [stepLine(only, options, only.step, '')];
   const done = steps.filter((step) => step.state === 'done').length;
   const state = stateOf(steps);
-  const count = done === steps.length ? `${done}` : `${done} of ${steps.length}`;
+  const count = state === 'done' ? `${steps.length}` : `${done} of ${steps.length}`;
   const head = `${colorByState(state, STEP_SYMBOLS[state], options.colors)} ${name} ${options.colors.dim(`(${count}) ${spanOf(steps, options.now)}`)}`;
   if (folded) return [head.trimEnd()];
   return [
@@ -104,6 +104,8 @@ function stateOf(steps: readonly StepView[]): StepView['state'] {
   if (worst !== undefined) return worst;
   const [first] = steps;
   if (first && steps.every((step) => step.state === first.state)) return first.state;
+  // A replacement creates some resources of a group and removes others.
+  if (steps.every((step) => step.state !== 'waiting')) return 'done';
   return steps.some((step) => step.state === 'done') ? 'running' : 'waiting';
 }
 
