@@ -16,6 +16,7 @@ import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/zone/operatio
 import type { MachineChange } from '../pictures/plan.ts';
 import { formatQuotaUsage, type QuotaUsage } from '../quotas.ts';
 import { formatTable } from '../terminal/output.ts';
+import { UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
@@ -76,7 +77,8 @@ export function updatePlanText(
 function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
-  const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
+  const image = join.imageId === UNBAKED_IMAGE_ID ? 'to be baked first' : join.imageId;
+  const how = `${instanceType} in ${availabilityZone}, image ${image}`;
   if (remove && inSlot)
     return ['±', name, `a new machine, ${how}, ${sameAddressReplacementText(remove, inSlot)}`];
   return remove === undefined ? ['+', name, how] : ['±', remove.machine, `is replaced by ${name}: ${how}`];

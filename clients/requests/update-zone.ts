@@ -113,7 +113,7 @@ export async function prepareUpdateZone(
     const initial = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return initial;
     const bake = buildBakeOperationRequest(sources, found.bake);
-    const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
+    const plan = `${initial.plan}\nthe image is baked by ${bake.id}`;
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
 }

@@ -634,7 +634,14 @@ test('an update is refused for unavailable instance types and quotas, even befor
   const { unbaked, plan } = await updatable(t);
   const withWorkers = (instanceType: string, count = 2) =>
     plan({ ...unbaked(), workers: [{ instanceType, count }] });
-  assert.match((await withWorkers('t3.medium')).stdout, /to be baked first/);
+  const { stdout } = await withWorkers('t3.medium');
+  assert.match(stdout, /to be baked first[^]*^the image is baked by bake-/m);
+  const columnOf = (word: string) =>
+    stdout
+      .split('\n')
+      .find((line) => line.includes(word))
+      ?.indexOf(word);
+  assert.equal(columnOf(' ami-'), columnOf(' WAS') ?? assert.fail(stdout));
   assert.match((await withWorkers('t9.huge')).stderr, /"t9\.huge" — expected an instance type that/);
   assert.match(
     (await withWorkers('t4g.medium')).stderr,
