@@ -11,11 +11,13 @@ export type Killed = readonly { readonly workflowId: string; readonly event: num
  * operations, so it also counts as the next kill point of the others.
  *
  * @param pointsOf the kill points (event ids) of each operation, in the order of the operations
+ * @param mayKill asked at each kill point; the kill is put off until it agrees
  */
 export function killAt(
   temporal: Client,
   workers: Workers,
   pointsOf: readonly (readonly number[])[],
+  mayKill: () => Promise<boolean> = async () => true,
 ): { readonly disturb: Disturb; readonly killed: () => Killed } {
   const killed: { workflowId: string; event: number }[] = [];
   const disturb: Disturb = async (handles, over) => {
@@ -40,7 +42,9 @@ export function killAt(
       watched.map(async (one) => {
         for await (const event of historyOf(temporal, one.handle, over)) {
           one.event = event;
-          killing = killing.then(() => (event >= (one.waiting[0] ?? Infinity) ? kill() : undefined));
+          killing = killing.then(async () => {
+            if (event >= (one.waiting[0] ?? Infinity) && (await mayKill())) await kill();
+          });
           await killing;
         }
         one.open = false;

@@ -1,5 +1,6 @@
 /** Kills the workers during operations that consist of child operations. */
-import type { Client } from '@temporalio/client';
+import type { Client, WorkflowHandle } from '@temporalio/client';
+import type { Explanation } from '../../../domain/explain.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import { drawPoints, isExhaustive } from '../../sampling.ts';
 import { killAt } from './kills.ts';
@@ -25,7 +26,7 @@ const SAMPLED_EVENTS_PER_KILL = 15;
 
 /**
  * Kills and restarts all workers at points of a running operation's own history, until it ends. An exhaustive run kills
- * them after every event.
+ * them after every event, except during a repeated health check.
  *
  * @returns the events after which the workers were killed
  */
@@ -35,9 +36,26 @@ export async function killUntilEnd(
   workflowId: string,
 ): Promise<number[]> {
   const count = isExhaustive ? LAST_EVENT : Math.floor(LAST_EVENT / SAMPLED_EVENTS_PER_KILL);
-  const { disturb, killed } = killAt(temporal, workers, [drawPoints(workflowId, count, 1, LAST_EVENT)]);
-  await disturb([temporal.workflow.getHandle(workflowId)], new AbortController().signal);
+  const handle = temporal.workflow.getHandle(workflowId);
+  const points = drawPoints(workflowId, count, 1, LAST_EVENT);
+  const { disturb, killed } = killAt(temporal, workers, [points], oncePerHealthWait(handle));
+  await disturb([handle], new AbortController().signal);
   return killed().map(({ event }) => event);
+}
+
+/**
+ * Allows one kill in each wait for a zone's health. A kill fails the check, and the repeated check adds new kill points,
+ * so the zone would otherwise never count as healthy.
+ */
+function oncePerHealthWait(handle: WorkflowHandle): () => Promise<boolean> {
+  let previous = '';
+  return async () => {
+    const { memo } = await handle.describe();
+    const headline = (memo?.['explain'] as Explanation | undefined)?.headline ?? '';
+    const isRepeat = headline === previous && headline.includes('to be healthy');
+    previous = headline;
+    return !isRepeat;
+  };
 }
 
 /** Returns the types of the child operations that an operation started, and of those that completed. */
