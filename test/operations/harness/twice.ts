@@ -3,11 +3,16 @@ import { ApplicationFailure } from '@temporalio/activity';
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyActivities } from '../../../workers/host.ts';
 
-/** Result fields that may differ: Route 53's change id, the number of items that a cleanup found, and timestamps. */
+/**
+ * Result fields that may differ or be missing: Route 53's change id (a repeated deletion has none), the number of items
+ * that a cleanup found, and timestamps.
+ */
 const MAY_DIFFER = new Set(['changeId', 'deleted', 'ended', 'startedAt', 'endedAt']);
 
 const compared = (result: unknown): unknown =>
-  JSON.parse(JSON.stringify(result ?? null, (key, value: unknown) => (MAY_DIFFER.has(key) ? null : value)));
+  JSON.parse(
+    JSON.stringify(result ?? null, (key, value: unknown) => (MAY_DIFFER.has(key) ? undefined : value)),
+  );
 
 /** Activities whose results may differ, because they return live state or take a new snapshot each time. */
 const NOT_COMPARED = new Set([
