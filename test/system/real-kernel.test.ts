@@ -169,10 +169,11 @@ function insideNamespace(): void {
         JOIN_SECONDS,
         async () => (await node.report()).phase === 'ready',
       );
-      // Kubelets before 1.36 are restarted for it. The Node stays Ready while the new process is still loading its pods.
+      // Kubelets before 1.36 are restarted for it. The Node can be Ready while the new process is still loading its pods.
       const exec = async () => node.kubectl('exec', 'second', '--', 'echo', 'still here');
       assert.match(await until('exec to work again', 180, exec, 2_000), /still here/);
-      assert.ok(node.isReady());
+      // A new kubelet reports NotReady if it posts its status before it has checked the container runtime.
+      await until('its node to be ready', 60, async () => node.isReady());
       const restarts = ['-o', 'jsonpath={.status.containerStatuses[0].restartCount}'];
       assert.equal(node.kubectl('get', 'pod', 'second', ...restarts), '0');
     },
