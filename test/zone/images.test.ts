@@ -55,9 +55,9 @@ suite('a registry that requires credentials', { timeout: 600_000 }, () => {
       image: `${host}/a:1`,
     });
     const command = `. /etc/environment; export AWS_ENDPOINT_URL; echo '${request}' | /usr/local/lib/zonewright/credential-providers/ecr`;
-    const { password } = JSON.parse(await inside(home, 'sh', '-c', command)).auth[host] as {
-      password: string;
-    };
+    // Tests turn the metadata service off for the host. Inside a machine, it is the sandbox's own and has the role.
+    const response = await inside(home, 'env', '-u', 'AWS_EC2_METADATA_DISABLED', 'sh', '-c', command);
+    const { password } = JSON.parse(response).auth[host] as { password: string };
     const salt = '$2y$05$zonewrightzonewrightze';
     const hash = execFileSync('perl', ['-e', 'print crypt($ARGV[0], $ARGV[1])', password, salt], {
       encoding: 'utf8',
