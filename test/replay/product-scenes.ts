@@ -43,7 +43,7 @@ export async function recordProduct(): Promise<void> {
         await good('zone', 'promote', zone, '--yes');
         await good('node', 'label', zone, 'worker-1', 'example.com/recorded=yes', '--yes');
         await good('node', 'replace', zone, 'worker-1', '--yes');
-        await good('zone', 'update', largerFile(), '--yes');
+        await good('zone', 'update', changedZoneFile(/^ {4}count: 2/m, '    count: 3'), '--yes');
         await good('zone', 'drift', zone);
         await good('zone', 'adopt', zone, '--yes');
         await good('migrate', zone, '--image', renamedRecipe(), '--yes');
@@ -54,8 +54,9 @@ export async function recordProduct(): Promise<void> {
         await good('op', 'clean-up');
         await restoreConfigMap(zone);
         await good('etcd', 'restore', zone, 'latest', '--yes');
-        await good('zone', 'promote', zone, '--withdraw', '--yes');
-        await good('zone', 'destroy', zone, '--yes');
+        const successor = await upgradeZone(client, zone, spec.zone + 1);
+        await good('zone', 'promote', successor, '--withdraw', '--yes');
+        await good('zone', 'destroy', successor, '--yes');
         await good('zone', 'create', ZONE_FILE, '--from-backup', zone, '--yes');
         await good('zone', 'destroy', zone, '--yes');
         await withAws(loadContext(), (aws) =>
@@ -82,11 +83,22 @@ async function restoreConfigMap(zone: string): Promise<void> {
   await good('etcd', 'restore', zone, 'latest', '--namespace', 'default', '--yes');
 }
 
-/** The example zone file with one more worker. */
-function largerFile(): string {
+/** Replaces a promoted zone with a new one, and approves its destruction. Returns the name of the new zone. */
+async function upgradeZone(client: Client, zone: string, newIndex: number): Promise<string> {
+  const file = changedZoneFile(/^zone: \d+/m, `zone: ${newIndex}`);
+  const options = ['--file', file, '--soak', '5s', '--yes', '--detach'];
+  const { operation } = await json<{ operation: string }>('zone', 'upgrade', zone, ...options);
+  const handle = client.workflow.getHandle(operation);
+  await approveWhenAsked(handle);
+  await handle.result();
+  return zoneName(newIndex);
+}
+
+/** Writes a copy of the example zone file with one replacement, and returns its path. */
+function changedZoneFile(pattern: RegExp, replacement: string): string {
   const text = readFileSync(ZONE_FILE, 'utf8')
     .replace('recipe: ', `recipe: ${join(root, 'examples')}/`)
-    .replace(/^ {4}count: 2/m, '    count: 3');
+    .replace(pattern, replacement);
   const file = join(mkdtempSync(join(tmpdir(), 'zonewright-scenes-')), 'zone.yaml');
   writeFileSync(file, text);
   return file;
@@ -103,8 +115,7 @@ function renamedRecipe(): string {
 async function abortJoin(client: Client, zone: string): Promise<void> {
   const { operation } = await json<{ operation: string }>('node', 'join', zone, '--ask', '--detach');
   const handle = client.workflow.getHandle(operation);
-  await until(async () => (await handle.query<Explanation>('explain')).question !== undefined);
-  await good('op', 'approve', operation);
+  await approveWhenAsked(handle);
   await until(async () => {
     const { steps } = await handle.query<OperationProgress>('progress');
     return steps.some(({ step, state }) => step.endsWith('/instance') && state === 'done');
@@ -112,6 +123,15 @@ async function abortJoin(client: Client, zone: string): Promise<void> {
   await good('op', 'abort', operation, '--reason', 'recorded', '--yes');
   await handle.result().catch(() => undefined);
   console.log(await recordHistory('NodeJoin-aborted', handle));
+}
+
+async function approveWhenAsked(handle: WorkflowHandle): Promise<void> {
+  await until(async () => {
+    const { state, headline, question } = await handle.query<Explanation>('explain');
+    if (state === 'failed') throw new Error(`Cannot approve "${handle.workflowId}": ${headline}`);
+    return question !== undefined;
+  });
+  await good('op', 'approve', handle.workflowId);
 }
 
 async function until(condition: () => Promise<boolean>): Promise<void> {
