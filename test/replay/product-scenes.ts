@@ -11,6 +11,7 @@ import { withTemporal } from '../../connections/session.ts';
 import type { Explanation, OperationProgress } from '../../domain/explain.ts';
 import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import { operations } from '../../domain/operations.ts';
+import { hasEnded } from '../../domain/operations/states.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { withSharedSandbox } from '../runner/shared-sandbox.ts';
@@ -128,7 +129,7 @@ async function abortJoin(client: Client, zone: string): Promise<void> {
 async function approveWhenAsked(handle: WorkflowHandle): Promise<void> {
   await until(async () => {
     const { state, headline, question } = await handle.query<Explanation>('explain');
-    if (state === 'failed') throw new Error(`Cannot approve "${handle.workflowId}": ${headline}`);
+    if (hasEnded(state)) throw new Error(`Cannot approve "${handle.workflowId}": ${headline}`);
     return question !== undefined;
   });
   await good('op', 'approve', handle.workflowId);

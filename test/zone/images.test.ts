@@ -55,7 +55,7 @@ suite('a registry that requires credentials', { timeout: 600_000 }, () => {
       image: `${host}/a:1`,
     });
     const command = `. /etc/environment; export AWS_ENDPOINT_URL; echo '${request}' | /usr/local/lib/zonewright/credential-providers/ecr`;
-    // Tests turn the metadata service off for the host. Inside a machine, it is the sandbox's own and has the role.
+    // The test runner disables instance metadata, but the provider needs the sandbox's metadata service for its IAM role.
     const response = await inside(home, 'env', '-u', 'AWS_EC2_METADATA_DISABLED', 'sh', '-c', command);
     const { password } = JSON.parse(response).auth[host] as { password: string };
     const salt = '$2y$05$zonewrightzonewrightze';
