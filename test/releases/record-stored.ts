@@ -75,13 +75,15 @@ import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
 import { SCHEMAS } from './stored-documents.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
+/** The history recorder runs no watch, so every release passes this one's input through its own schema. */
+const WATCH_HISTORY = join(ROOT, 'test/fixtures/histories/0.2.0/ZoneWatch-replaced.json');
 const { signal } = new AbortController();
 
 interface Recording {
   readonly cloud: MemoryCloud;
   readonly bucket: string;
   readonly manifest: ZoneManifest;
-  readonly run: (type: string, ending?: string) => RecordedRun;
+  readonly run: (type: string) => RecordedRun;
   /** Writes a sample that is not a text object of the zone store. */
   readonly write: (path: string, content: unknown) => Promise<void>;
 }
@@ -94,8 +96,7 @@ interface Recording {
  */
 export async function recordStoredSamples(folder: string, histories?: string): Promise<MemoryCloud> {
   const from = histories ?? (await newestHistories());
-  const run = (type: string, ending = 'completed'): RecordedRun =>
-    readRecordedRun(join(from, `${type}-${ending}.json`));
+  const run = (type: string): RecordedRun => readRecordedRun(join(from, `${type}-completed.json`));
   const write = async (path: string, content: unknown): Promise<void> => {
     await mkdir(dirname(join(folder, path)), { recursive: true });
     await writeFile(join(folder, path), typeof content === 'string' ? content : JSON.stringify(content));
@@ -312,7 +313,7 @@ async function recordEnvironment({
     input: run(type).input,
   });
   cloud.put(scheduleKey(id), JSON.stringify(schedule));
-  const watch = storedZoneWatchInputSchema.parse(run('ZoneWatch', 'replaced').input);
+  const watch = storedZoneWatchInputSchema.parse(readRecordedRun(WATCH_HISTORY).input);
   cloud.put(zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
   const outbox: Outbox = { format: 1, began: at, lookedAt: at, events: {} };
   const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;

@@ -6,7 +6,7 @@ export interface RecordedRun {
   readonly input: unknown;
   /** Inputs of all completed calls of an activity, in order. */
   readonly inputsOf: <T>(activity: string) => T[];
-  /** Input of its first completed call. @throws {Error} if there is none */
+  /** Input of its first call, which need not have completed: a lock request is cancelled once answered. @throws {Error} if there is none */
   readonly inputOf: <T>(activity: string) => T;
   readonly resultOf: <T>(activity: string) => T;
 }
@@ -44,8 +44,11 @@ export function readRecordedRun(path: string): RecordedRun {
       ? [{ name: call.activityType.name, input: decode(call.input), result: decode(completed.result) }]
       : [];
   });
-  const first = (activity: string): (typeof calls)[number] => {
-    const call = calls.find(({ name }) => name === activity);
+  const allCalls = [...scheduled.values()].flatMap((call) =>
+    call ? [{ name: call.activityType.name, input: decode(call.input) }] : [],
+  );
+  const first = <Call extends { name: string }>(among: readonly Call[], activity: string): Call => {
+    const call = among.find(({ name }) => name === activity);
     if (call === undefined) throw new Error(`Cannot find a call of "${activity}" in "${path}"`);
     return call;
   };
@@ -53,7 +56,7 @@ export function readRecordedRun(path: string): RecordedRun {
     input: decode(events[0]?.workflowExecutionStartedEventAttributes?.input),
     inputsOf: <T>(activity: string) =>
       calls.filter(({ name }) => name === activity).map(({ input }) => input as T),
-    inputOf: <T>(activity: string) => first(activity).input as T,
-    resultOf: <T>(activity: string) => first(activity).result as T,
+    inputOf: <T>(activity: string) => first(allCalls, activity).input as T,
+    resultOf: <T>(activity: string) => first(calls, activity).result as T,
   };
 }

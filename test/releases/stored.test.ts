@@ -282,7 +282,8 @@ describe('what this checkout stores', () => {
   before(async () => {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
     try {
-      written = await recordStoredSamples(folder);
+      // A zone of 0.2.0, because newer zones have settings that need a newer image, and so have no machines of 0.2.0.
+      written = await recordStoredSamples(folder, join(import.meta.dirname, '../fixtures/histories/0.2.0'));
       samples = readSamples(folder);
     } finally {
       rmSync(folder, { recursive: true, force: true });
@@ -427,3 +428,11 @@ async function digestOfArchive(path: string): Promise<string> {
   }
   return sha256Hex(canonicalArchiveListing(entries));
 }
+
+test('the recorder writes a sample of every format from the newest histories too', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  await recordStoredSamples(folder);
+  const formats = new Set(documentsAmong(readSamples(folder)).map(({ format }) => format));
+  assert.deepEqual([...formats], Object.keys(SCHEMAS));
+});
