@@ -102,6 +102,17 @@ function withoutTraces(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutTraces);
   if (typeof value !== 'object' || value === null) return value;
   if ('kind' in value && value.kind === 'TASK_QUEUE_KIND_STICKY') return { ...value, name: 'sticky' };
+  if ('data' in value && typeof value.data === 'string')
+    return { ...value, data: withoutCheckoutPath(value.data) };
   const kept = Object.entries(value).filter(([key]) => key !== 'stackTrace' && key !== 'identity');
   return Object.fromEntries(kept.map(([key, item]) => [key, withoutTraces(item)]));
+}
+
+/** A zone specification names its recipe by an absolute path. Takes and returns a payload's data in base64. */
+function withoutCheckoutPath(data: string): string {
+  const text = Buffer.from(data, 'base64').toString();
+  const prefix = `${root}/examples/`;
+  return text.includes(prefix)
+    ? Buffer.from(text.replaceAll(prefix, '/checkout/examples/')).toString('base64')
+    : data;
 }

@@ -119,3 +119,17 @@ test('recorded histories contain no host names or local paths', () => {
     assert.doesNotMatch(JSON.stringify(json), /"(?:stackTrace|identity)"|"name":"\d+@|file:\/\/\//, name);
   }
 });
+
+test('recorded payloads do not name the folder of the checkout', () => {
+  // The histories of 0.2.0 do, and a release's histories never change.
+  const folders = recorded
+    .filter(({ release }) => release !== '0.2.0')
+    .flatMap(({ json }) => JSON.stringify(json).match(/(?<="data":")[^"]+/g) ?? [])
+    .flatMap(
+      (data) =>
+        Buffer.from(data, 'base64')
+          .toString()
+          .match(/(?<=")\/[^"]*(?=\/examples\/)/g) ?? [],
+    );
+  assert.deepEqual([...new Set(folders)], ['/checkout']);
+});
