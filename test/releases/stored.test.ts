@@ -282,7 +282,7 @@ describe('what this checkout stores', () => {
   before(async () => {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
     try {
-      // A zone of 0.2.0, because newer zones have settings that need a newer image, and so have no machines of 0.2.0.
+      // These tests are about machines that still run 0.2.0, so they use a zone that 0.2.0 created.
       written = await recordStoredSamples(folder, join(import.meta.dirname, '../fixtures/histories/0.2.0'));
       samples = readSamples(folder);
     } finally {
