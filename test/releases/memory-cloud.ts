@@ -1,4 +1,4 @@
-/** S3, KMS and EC2 in memory: enough to run the code that reads and writes stored documents, without starting a server. */
+/** S3, KMS, STS and EC2 in memory: enough to run the code that reads and writes stored documents, without starting a server. */
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { NoSuchKey, NotFound, S3Client } from '@aws-sdk/client-s3';
@@ -28,17 +28,28 @@ interface Request {
   readonly Metadata?: Record<string, string>;
   readonly Delete: { readonly Objects: readonly { readonly Key: string }[] };
   readonly CiphertextBlob: Uint8Array;
+  readonly Plaintext: Uint8Array;
+  readonly CopySource: string;
   readonly InstanceIds: readonly string[];
 }
 type Handlers = Readonly<Record<string, (request: Request) => object>>;
 
-export function memoryCloud(): MemoryCloud {
-  const objects: MemoryCloud['objects'] = new Map();
-  const instances: MemoryCloud['instances'] = new Map();
+/** The signer of every request, according to STS. */
+export const CALLER_ARN = 'arn:aws:iam::123456789012:user/alice';
+
+/** @param original a cloud whose contents the new one starts with */
+export function memoryCloud(original?: MemoryCloud): MemoryCloud {
+  const objects: MemoryCloud['objects'] = new Map(original?.objects);
+  const instances: MemoryCloud['instances'] = new Map(original?.instances);
   let clock = Date.now() - 3_600_000;
   const put: MemoryCloud['put'] = (key, text, metadata) =>
     void objects.set(key, { text, metadata, modifiedAt: new Date((clock += 1_000)) });
-  const handlers: Handlers = { ...s3Handlers(objects, put), ...KMS_HANDLERS, ...ec2Handlers(instances) };
+  const handlers: Handlers = {
+    ...s3Handlers(objects, put),
+    ...KMS_HANDLERS,
+    ...ec2Handlers(instances),
+    GetCallerIdentityCommand: () => ({ Arn: CALLER_ARN }),
+  };
   const send = async (command: { readonly input: Request }): Promise<object> => {
     const handler = handlers[command.constructor.name];
     if (handler === undefined) throw new Error(`The memory cloud has no ${command.constructor.name}`);
@@ -47,7 +58,7 @@ export function memoryCloud(): MemoryCloud {
   // The SDK's paginators accept only an instance of the client class.
   const s3: unknown = Object.assign(Object.create(S3Client.prototype), { send });
   return {
-    clients: { s3, kms: { send }, ec2: { send } } as unknown as WorkerAwsClients,
+    clients: { s3, kms: { send }, sts: { send }, ec2: { send } } as unknown as WorkerAwsClients,
     objects,
     instances,
     put,
@@ -89,6 +100,12 @@ function s3Handlers(objects: MemoryCloud['objects'], put: MemoryCloud['put']): H
       return { CommonPrefixes: [...new Set(folders)].map((folder) => ({ Prefix: folder })) };
     },
     ListObjectVersionsCommand: ({ Prefix }) => ({ Versions: below(Prefix) }),
+    CopyObjectCommand({ Key, CopySource }) {
+      put(Key, objects.get(decodeURIComponent(CopySource.split(/[/?]/)[1] ?? ''))?.text ?? '');
+      return {};
+    },
+    GetBucketVersioningCommand: () => ({ Status: 'Enabled' }),
+    GetObjectLockConfigurationCommand: () => ({}),
     ListMultipartUploadsCommand: () => ({}),
   };
 }
@@ -99,6 +116,7 @@ const KMS_HANDLERS: Handlers = {
     const key = randomBytes(32);
     return { Plaintext: key, CiphertextBlob: Buffer.from(key) };
   },
+  EncryptCommand: ({ Plaintext }) => ({ CiphertextBlob: Buffer.from(Plaintext) }),
   DecryptCommand: ({ CiphertextBlob }) => ({ Plaintext: CiphertextBlob }),
 };
 

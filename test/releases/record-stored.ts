@@ -61,7 +61,7 @@ import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/layout.ts';
-import { resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import {
@@ -72,21 +72,14 @@ import {
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
+import { recordFeatureSamples } from './record-features.ts';
+import type { Recording } from './recording.ts';
 import { SCHEMAS } from './stored-documents.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** The history recorder runs no watch, so every release passes this one's input through its own schema. */
 const WATCH_HISTORY = join(ROOT, 'test/fixtures/histories/0.2.0/ZoneWatch-replaced.json');
 const { signal } = new AbortController();
-
-interface Recording {
-  readonly cloud: MemoryCloud;
-  readonly bucket: string;
-  readonly manifest: ZoneManifest;
-  readonly run: (type: string) => RecordedRun;
-  /** Writes a sample that is not a text object of the zone store. */
-  readonly write: (path: string, content: unknown) => Promise<void>;
-}
 
 /**
  * Replaces the contents of `folder` with samples.
@@ -98,8 +91,10 @@ export async function recordStoredSamples(folder: string, histories?: string): P
   const from = histories ?? (await newestHistories());
   const run = (type: string): RecordedRun => readRecordedRun(join(from, `${type}-completed.json`));
   const write = async (path: string, content: unknown): Promise<void> => {
-    await mkdir(dirname(join(folder, path)), { recursive: true });
-    await writeFile(join(folder, path), typeof content === 'string' ? content : JSON.stringify(content));
+    // Windows allows no colon in a file name.
+    const file = join(folder, path.replaceAll(':', '%3A'));
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, typeof content === 'string' ? content : JSON.stringify(content));
   };
   await rm(folder, { recursive: true, force: true });
   const cloud = memoryCloud();
@@ -115,9 +110,9 @@ export async function recordStoredSamples(folder: string, histories?: string): P
     await recordImage(recording, folder);
     await recordResources(recording);
     await maintainProofStore(cloud.clients, { bucket: recording.bucket, wantsProofs: true }, signal);
+    await recordFeatureSamples(recording);
   });
-  // Windows allows no colon in a file name.
-  for (const [key, { text }] of cloud.objects) await write(`store/${key.replaceAll(':', '%3A')}`, text);
+  for (const [key, { text }] of cloud.objects) await write(`store/${key}`, text);
   await write(
     'readers.json',
     Object.fromEntries(Object.entries(SCHEMAS).map(([format, [, schema]]) => [format, acceptedBy(schema)])),
@@ -370,7 +365,7 @@ async function recordResources({ cloud, bucket }: Recording): Promise<void> {
 const README = `# Stored samples
 
 \`test/releases/record-stored.ts\` made these files with this release's code, against S3, KMS and EC2 in memory. Do not edit them.
-\`store/\` mirrors the zone store; \`%3A\` in a name stands for a colon. The sealed CA keys are test keys and protect nothing.
+\`store/\` mirrors the zone store; \`%3A\` in a name stands for a colon. The keys and secrets are for tests and protect nothing.
 
 | sample | how it was made |
 | --- | --- |
@@ -382,5 +377,6 @@ const README = `# Stored samples
 | fence, retention, secret, outbox, invitation, rendered resources, recipe archive | its functions that build them, with example arguments |
 | schedule, watch, other values in \`discovery.json\` | its schemas, from workflow inputs in the histories or from example arguments |
 | \`image-tags.json\`, bake result | copied from the history of BakeAmi |
+| \`features/\` | the objects that each optional feature adds to \`store/\` or changes, written by its activities; snapshots are placeholders, and the genesis manifest comes from its planner |
 | \`readers.json\` | its schemas as JSON Schema: what its readers accept from later releases |
 `;

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { z } from 'zod';
+import { kmsEncryptedTextSchema } from '../../activities/cloud/store/sealing.ts';
 import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
 import { storedProofKeySchema } from '../../activities/pki/proof-key.ts';
 import { proofPublicKeySchema } from '../../domain/approvals/proof-store.ts';
@@ -16,10 +17,16 @@ import {
   snapshotRecordSchema,
 } from '../../domain/etcd/backup.ts';
 import { recoverySetSchema } from '../../domain/backups/recovery-set.ts';
+import { copyRecordSchema } from '../../domain/backups/replica.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
 import { externalHostInvitationSchema } from '../../domain/hosts.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
-import { machineCertificatesSchema, machineConfigSchema } from '../../domain/machine-config.ts';
+import {
+  encryptedForMachineSchema,
+  joinPhaseReportSchema,
+  machineCertificatesSchema,
+  machineConfigSchema,
+} from '../../domain/machine-config.ts';
 import { storedScheduleSchema } from '../../domain/schedules.ts';
 import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { revisionsSchema } from '../../domain/services/state/revisions.ts';
@@ -39,7 +46,7 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   services: [/\/services\.json$/, servicesRecordSchema],
   revisions: [/\/revisions\//, revisionsSchema],
   secret: [/^store\/secrets\//, storedSecretSchema],
-  schedule: [/^store\/schedules\//, storedScheduleSchema],
+  schedule: [/\/schedules\//, storedScheduleSchema],
   environment: [/^store\/environment\.json$/, environmentRecordSchema],
   watch: [/^store\/watches\//, storedZoneWatchInputSchema],
   'operation record': [/^store\/operations\/.*\/\d+\.json$/, operationRecordSchema],
@@ -48,6 +55,11 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   'public key for proofs': [/^store\/approvals\/public-key\.json$/, proofPublicKeySchema],
   'machine.json': [/^machine\//, machineConfigSchema],
   certificates: [/\/certificates\.json$/, machineCertificatesSchema],
+  'copy of a backup': [/\/copy\.json$/, copyRecordSchema],
+  'join report': [/\/phase\.json$/, joinPhaseReportSchema],
+  "a machine's secrets": [/\/machines\/.*\/secrets\//, encryptedForMachineSchema],
+  'OAuth client': [/\/secrets\/clients\//, kmsEncryptedTextSchema],
+  'Secrets of resources': [/\/objects\.sealed$/, kmsEncryptedTextSchema],
   invitation: [/\/invitation$/, externalHostInvitationSchema],
   'bake result': [/\/result\.json$/, bakeResultSchema],
   outbox: [/\/outbox\.json$/, outboxSchema],

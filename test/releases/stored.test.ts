@@ -54,9 +54,9 @@ const releases = readdirSync(RELEASES).filter((release) => existsSync(folderOf(r
 const [bucket, zone] = ['zonewright-dev', 'zone03'];
 const { signal } = new AbortController();
 
-/** Samples without a schema. The tests below read them, except `leases.json` of 0.1.0, which no later release needs. */
+/** Samples without a schema. Other tests read them, except logs, placeholders, empty index entries and `leases.json` of 0.1.0. */
 const WITHOUT_SCHEMA =
-  /\.(pem|yml|md|tar\.gz)$|^(readers|image-tags)\.json$|\/(plan|leases)\.json$|^store\/(services|resources)\//;
+  /\.(pem|yml|md|db|tar\.gz)$|\/log$|\/(access|spent|\.by-end)\/|^(readers|image-tags)\.json$|\/(plan|leases)\.json$|^store\/(services|resources)\//;
 
 const manifestIn = (samples: Samples): ZoneManifest =>
   parseStoredJsonText(
@@ -115,7 +115,10 @@ for (const release of releases) {
           () => parseStoredJsonText(schema, changed({ format: 99 }), path),
           errorWith('upgrade zonewright'),
         );
-        assert.throws(() => parseStoredJsonText(schema, text.slice(0, -1), path), errorWith('expected JSON'));
+        assert.throws(
+          () => parseStoredJsonText(schema, text.trimEnd().slice(0, -1), path),
+          errorWith('expected JSON'),
+        );
       }
     });
 
@@ -159,7 +162,9 @@ for (const release of releases) {
       const isKey = (key: string): boolean => key.endsWith('/key.sealed');
       assert.deepEqual(
         set.documents.filter(({ key, sealed }) => isKey(key) && sealed).map(({ key }) => `store/${key}`),
-        [...samples.keys()].filter(isKey).toSorted((a, b) => a.localeCompare(b)),
+        [...samples.keys()]
+          .filter((path) => path.startsWith('store/') && isKey(path))
+          .toSorted((a, b) => a.localeCompare(b)),
       );
       assert.deepEqual(set.missing, []);
       assert.deepEqual(manifestOfRecoverySet(set), manifestIn(samples));
@@ -322,7 +327,9 @@ describe('what this checkout stores', () => {
       const readers = JSON.parse(text) as Record<string, z.core.JSONSchema.JSONSchema>;
       for (const document of documentsAmong(samples)) {
         const reader = readers[document.format];
-        if (reader === undefined) continue;
+        // docs/upgrading.md lists these features among the settings that 0.2.0 does not understand.
+        const isLaterFeature = release === '0.2.0' && document.path.startsWith('features/');
+        if (reader === undefined || isLaterFeature) continue;
         assert.deepEqual(
           z.fromJSONSchema(reader).safeParse(JSON.parse(document.text)).error?.issues,
           undefined,
@@ -333,7 +340,7 @@ describe('what this checkout stores', () => {
 
   test('the first signing requires only the requests that a machine of 0.2.0 makes', () => {
     const profiles = (all: Samples): Set<string> =>
-      new Set([...all.keys()].filter((path) => path.includes('/csr/')).map((path) => basename(path)));
+      new Set([...all.keys()].filter((path) => /^store\/.*\/csr\//.test(path)).map((path) => basename(path)));
     assert.deepEqual(profiles(samples), profiles(readSamples(folderOf('0.2.0'))));
   });
 });

@@ -1,0 +1,197 @@
+/**
+ * Records the documents that only optional features store. Each feature runs on its own copy of the sample zone's store,
+ * and the objects that it adds or changes become the samples `features/<feature>/`.
+ */
+import assert from 'node:assert/strict';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import { describeBackup, s3BackupStore } from '../../activities/cloud/store/backups.ts';
+import { replicaMutations } from '../../activities/etcd/replica-mutations.ts';
+import { borrowedBackupMutations } from '../../activities/objects/borrowed-backup-mutations.ts';
+import { accessMutations } from '../../activities/pki/access-mutations.ts';
+import { machineStoreKeys } from '../../activities/pki/machine-document.ts';
+import { rotationMutations } from '../../activities/pki/rotation-mutations.ts';
+import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
+import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { createSigningRequest, generateKey, publicKeyPemOf } from '../../agents/host/key-pairs.ts';
+import { JoinReport } from '../../agents/join/report.ts';
+import { uploadResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
+import { newClaim, sealHeaders } from '../../connections/proofs.ts';
+import { accessRequestSignedText, IDENTITY_PROOF_HEADER } from '../../domain/access.ts';
+import { claimSignedText, startSubject } from '../../domain/approvals/proof.ts';
+import { replicaKeys } from '../../domain/backups/replica.ts';
+import { updateRetentionRecord, withRetentionRules } from '../../domain/etcd/retention-record.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { storedKeyOf, ROTATION_TARGETS, type RotationPhase } from '../../domain/pki/rotation-names.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
+import { cronCadence, scheduleKey, storedScheduleSchema } from '../../domain/schedules.ts';
+import { clientSecrets } from '../../domain/services/spec/oauth2.ts';
+import { requestIdForServiceSecrets } from '../../domain/services/spec/secrets.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { certificateAuthorityStepId } from '../../domain/zone/steps/access-steps.ts';
+import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
+import { TestProvider } from '../activities/openid-provider.ts';
+import { activeZone } from '../decisions/zones.ts';
+import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';
+import { CALLER_ARN, memoryCloud, type MemoryCloud } from './memory-cloud.ts';
+import type { Recording } from './recording.ts';
+
+const { signal } = new AbortController();
+
+/** A feature that writes to another bucket returns it. */
+const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | void>> = {
+  replica: copyToReplica,
+  'borrowed-backup': borrowBackup,
+  identity: identifyUser,
+  secrets: deliverSecretsOfService,
+  'rotation-trust': (recording) => rotate(recording, ['trust']),
+  'rotation-use': (recording) => rotate(recording, ['trust', 'use']),
+  'rotation-drop': (recording) => rotate(recording, ['trust', 'use', 'drop']),
+  calendar: scheduleByCalendar,
+  genesis: async ({ cloud }) => {
+    const { manifest = assert.fail() } = activeZone({ hosts: HOSTS }, { genesis: GENESIS });
+    cloud.put(manifestKey(manifest.zone), JSON.stringify(manifest));
+  },
+};
+
+export async function recordFeatureSamples(base: Recording): Promise<void> {
+  for (const [feature, record] of Object.entries(FEATURES)) {
+    const cloud = memoryCloud(base.cloud);
+    const write: Recording['write'] = (path, content) => base.write(`features/${feature}/${path}`, content);
+    const activity = new MockActivityEnvironment({ scheduledTimestampMs: Date.now() });
+    const other: MemoryCloud | undefined = await activity.run(record, { ...base, cloud, write });
+    for (const [key, object] of (other ?? cloud).objects)
+      if (object !== base.cloud.objects.get(key)) await write(key, object.text);
+  }
+}
+
+const SNAPSHOT = 'a placeholder for the bytes of a snapshot\n';
+
+async function backupOf({ cloud, bucket, manifest: { zone }, run }: Recording) {
+  const { plan } = run('EtcdBackupRestore').inputOf<{ plan: PlanOf<'etcd-backup'> }>('etcd-backup.create');
+  const found = await describeBackup(cloud.clients.s3, { bucket, zone, backup: plan.claim.backup }, signal);
+  return { ...found, snapshot: found.snapshot ?? assert.fail() };
+}
+
+async function copyToReplica(recording: Recording): Promise<MemoryCloud> {
+  const { cloud, bucket, manifest } = recording;
+  const { backup, folder, snapshot } = await backupOf(recording);
+  // The copy is verified, so the backup's records get the checksum of the placeholder.
+  for (const [key, { text, metadata }] of Array.from(cloud.objects))
+    cloud.put(key, text.replaceAll(snapshot.sha256, sha256Hex(SNAPSHOT)), metadata);
+  const other = memoryCloud();
+  other.put(replicaKeys(folder).snapshot, SNAPSHOT);
+  const replica = { ...other.clients, bucket: 'replica', region: 'eu-west-1', kmsKey: 'alias/replica' };
+  await replicaMutations(cloud.clients, { bucket, replica })['backup.replicate']({
+    zone: manifest.zone,
+    backup,
+  });
+  return other;
+}
+
+async function borrowBackup(recording: Recording): Promise<void> {
+  const { cloud, bucket } = recording;
+  const source = { ...(await backupOf(recording)), isOtherZone: true };
+  cloud.put(source.snapshot.key, SNAPSHOT);
+  await borrowedBackupMutations(cloud.clients)['objects.copyBackup']({
+    bucket,
+    zone: 'zone04',
+    id: 'run',
+    source,
+  });
+  cloud.objects.delete(source.snapshot.key);
+}
+
+/** Leaves an access record and a spent proof. */
+async function identifyUser({ cloud, bucket, manifest: { zone } }: Recording): Promise<void> {
+  const people = { alice: { aws: CALLER_ARN, may: 'view' } } as const;
+  const activities = accessMutations(cloud.clients, { bucket, environment: 'dev', people });
+  const { publicKey = '' } = await activities['actor.describe']({ aws: CALLER_ARN });
+  const sign = (text: string) =>
+    sealHeaders(publicKey, {
+      authorization: `SignedHeaders=${IDENTITY_PROOF_HEADER}`,
+      [IDENTITY_PROOF_HEADER]: sha256Hex(text),
+    });
+  const request = { zone, publicKey: publicKeyPemOf(await generateKey()) };
+  await activities['access.grant']({ ...request, proof: sign(accessRequestSignedText(request)) });
+  const subject = startSubject({ workflowId: `join-${zone}`, type: 'NodeJoin' }, {});
+  const claim = newClaim('dev', subject);
+  const proof = { claim, sealed: sign(claimSignedText(claim)) };
+  await activities['actor.verify']({ proof, subject, message: 'start' });
+}
+
+const machinePlan = ({ manifest }: Recording, machine: string) =>
+  machineCertificates.plan.parse(manifest.made.find(({ step }) => step === certificatesStep(machine))?.plan);
+
+/** Leaves an OAuth client, a machine's secrets with the key that opens them, and the Secrets of initial resources. */
+async function deliverSecretsOfService(recording: Recording): Promise<void> {
+  const {
+    cloud,
+    bucket,
+    manifest: { zone },
+    write,
+  } = recording;
+  const plan = machinePlan(recording, 'worker-0');
+  const [key, purpose] = [await generateKey(), requestIdForServiceSecrets('web')];
+  await write('machine-key.pem', key);
+  cloud.put(machineStoreKeys(plan).request(purpose), createSigningRequest(key, purpose));
+  const features = { registration: { enabled: true }, registrationManagement: { enabled: true } };
+  const provider = await TestProvider.start({ features });
+  try {
+    const client = { name: 'shop', redirect_uris: ['https://shop.example.com/'], version: 'a1b2c3d4e5f6' };
+    const clients = { zone, service: 'web', provider, declared: [client] };
+    await deliverSecrets(
+      cloud.clients,
+      plan,
+      [{ id: 'web', secrets: clientSecrets(client), clients }],
+      signal,
+    );
+  } finally {
+    await provider.stop();
+  }
+  const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'db' }, stringData: { a: 'b' } };
+  await uploadResourceSecrets(cloud.clients, bucket, zone, [
+    { digest: sha256Hex('db'), secrets: JSON.stringify([secret]) },
+  ]);
+}
+
+/** Rotates one CA and the keys of a director, up to the last of these phases. */
+async function rotate(recording: Recording, phases: readonly RotationPhase[]): Promise<void> {
+  const { cloud, bucket, manifest } = recording;
+  const { zone, operation = '', updatedAt: at } = manifest;
+  const targets = ROTATION_TARGETS.filter(
+    (target) =>
+      /^(kubernetes|service-account|secrets)/.test(target) &&
+      manifest.made.some(({ step }) => step === certificateAuthorityStepId(storedKeyOf(target)!)),
+  );
+  const activities = rotationMutations(cloud.clients, { bucket, pollMs: 0 });
+  const note = manifestMutations(cloud.clients, { dns: undefined as never })['manifest.rotation'];
+  const keys = machineStoreKeys(machinePlan(recording, 'director-0'));
+  const store = { keys, put: async (key: string, text: string) => cloud.put(key, text) };
+  for (const [index, phase] of phases.entries()) {
+    const finished = Object.fromEntries(phases.slice(0, index).map((one) => [one, at]));
+    const rotation = { id: 'rotate', targets, startedAt: at, phase, finished };
+    const [change, step] = [{ bucket, key: manifestKey(zone), operation, at, rotation }, `rotate/${phase}`];
+    await note({ ...change, fingerprints: {} });
+    await note({ ...change, fingerprints: await activities['pki.advance']({ zone, step }) });
+    await assert.rejects(activities['pki.deliver']({ zone, step, machines: ['director-0'] }), /waiting/);
+    const report = new JoinReport('boot');
+    await report.openTo(store as never, {
+      release: ZONEWRIGHT_VERSION,
+      agents: ['join'],
+      rotationStep: step,
+    });
+    await report.enter('ready');
+  }
+}
+
+async function scheduleByCalendar({ cloud, bucket, manifest: { zone } }: Recording): Promise<void> {
+  const key = scheduleKey(`backup-${zone}`);
+  const hourly = JSON.parse(cloud.objects.get(key)?.text ?? '') as object;
+  const nightly = storedScheduleSchema.parse({ ...hourly, ...cronCadence('30 2 * * *', 'Europe/Berlin') });
+  cloud.put(key, JSON.stringify(nightly));
+  await updateRetentionRecord(s3BackupStore(cloud.clients.s3, bucket, signal), zone, (record) =>
+    withRetentionRules(record, { monthly: 12 }),
+  );
+}
