@@ -1,4 +1,5 @@
 /** Keeps credentials in the URLs of users' files out of workflow histories, plans and the zone store. */
+import { printWarning } from '../connections/deprecation.ts';
 import { InvalidInput } from '../domain/errors.ts';
 import type { Recipe } from '../domain/recipe.ts';
 import type { ServicesSpec } from '../domain/services/spec/spec.ts';
@@ -11,6 +12,9 @@ import { hasRedactedChartValues, redactChartValues } from '../domain/zone/kubern
 import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 
 type Warn = (line: string) => void;
+
+/** The environment variable with which a user accepts that these credentials are stored. */
+const ALLOW_VARIABLE = 'ZONEWRIGHT_ALLOW_URL_CREDENTIALS';
 
 const EXPECTED =
   'a URL without a password or token, because the URL is saved in Temporal histories and the zone store';
@@ -34,9 +38,16 @@ function refuse(
   alternativeFor: (path: string) => string | undefined,
 ): void {
   if (found.length === 0) return;
+  if (process.env[ALLOW_VARIABLE] === '1') {
+    for (const { path } of found)
+      printWarning(
+        `warning: ${file}: ${path} has a credential in a URL, which will be saved in Temporal histories and the zone store`,
+      );
+    return;
+  }
   const issues = found.map(({ path, value }) => {
-    const alternative = alternativeFor(path);
-    return { path, value, expected: alternative === undefined ? EXPECTED : `${EXPECTED}; ${alternative}` };
+    const advice = [EXPECTED, alternativeFor(path), `${ALLOW_VARIABLE}=1 accepts it as it is`];
+    return { path, value, expected: advice.filter(Boolean).join('; ') };
   });
   throw new InvalidInput(file, issues);
 }

@@ -14,7 +14,7 @@ import {
   sandboxContextFile,
   sandboxHomeFromEnv,
 } from '../domain/context.ts';
-import { contextDeprecationNotes } from '../domain/deprecated-keys.ts';
+import { contextDeprecationNotes, withHttpUiUrl } from '../domain/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
@@ -129,7 +129,7 @@ function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
   const context = parse(contextSchema, parseYaml(readFileUpToLimit(path), where, contextSchema), where);
   for (const note of contextDeprecationNotes(name, context.temporal)) printDeprecationWarning(note);
-  return { name, ...context };
+  return { name, ...context, temporal: withHttpUiUrl(context.temporal) };
 }
 
 /**

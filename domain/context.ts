@@ -99,7 +99,8 @@ const contextFields = z.strictObject({
         .string()
         .regex(/^\S(.*\S)?$/, 'the name of a Temporal namespace')
         .meta({ description: 'The Temporal namespace in which operations run.' }),
-      ui: webUrl('https://temporal.example.com').exactOptional().meta({
+      // Any scheme, because "localhost:8233" reads as one. `withHttpUiUrl` completes such a value.
+      ui: z.url('a URL, e.g. "https://temporal.example.com"').exactOptional().meta({
         description: 'The URL of the Temporal UI, used in links to operations. Default: no links.',
       }),
       tls: z

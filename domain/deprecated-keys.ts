@@ -19,13 +19,24 @@ export const deprecatedPolicyKeys = {
     .meta({ deprecated: true, description: `Deprecated: ${TEMPORAL_UI}.` }),
 };
 
+const lacksHttp = (url: string | undefined): boolean => url !== undefined && !/^https?:/i.test(url);
+
+/** Reads a `temporal.ui` such as "localhost:8233" as an HTTP URL. A URL with another scheme gives no links. */
+export function withHttpUiUrl<T extends { readonly ui?: string }>(
+  temporal: T,
+): Omit<T, 'ui'> & { ui?: string } {
+  if (!lacksHttp(temporal.ui)) return temporal;
+  const { ui = '', ...others } = temporal;
+  return /^[\w.-]+:\d+(\/|$)/.test(ui) ? { ...others, ui: `http://${ui}` } : others;
+}
+
 export const contextDeprecationNotes = (
   name: string,
-  temporal: { readonly fromMachines?: string },
-): string[] =>
-  temporal.fromMachines === undefined
-    ? []
-    : [`"temporal.fromMachines" in context "${name}": ${FROM_MACHINES}`];
+  { fromMachines, ui }: { readonly fromMachines?: string; readonly ui?: string },
+): string[] => [
+  ...(fromMachines === undefined ? [] : [`"temporal.fromMachines" in context "${name}": ${FROM_MACHINES}`]),
+  ...(lacksHttp(ui) ? [`"temporal.ui" in context "${name}": begin the URL with http:// or https://`] : []),
+];
 
 export const policyDeprecationNotes = (policy: { readonly temporalUi?: string }): string[] =>
   policy.temporalUi === undefined ? [] : [`"temporalUi" in the Slack policy: ${TEMPORAL_UI}`];

@@ -74,3 +74,9 @@ test('control characters in a reason are escaped, and a password in it is not st
   assert.doesNotMatch(stored, /hunter2/);
   await run.handle.terminate();
 });
+
+test('a --zone that names no zone lists nothing, with a warning', async () => {
+  const { code, stdout, stderr } = await runWithEnv(toys.env, 'op', 'list', '--zone', 'dev', '--json');
+  assert.deepEqual([code, JSON.parse(stdout).operations], [0, []]);
+  assert.match(stderr, /warning: no zone can be called "dev"/);
+});

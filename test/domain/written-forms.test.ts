@@ -13,6 +13,7 @@ import { readServices } from '../../clients/services/read-services.ts';
 import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { contextNames, loadContext } from '../../connections/contexts.ts';
+import { withWarningsSentTo } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
@@ -285,10 +286,7 @@ suite('a value that can never match is refused', () => {
       { temporal: '{ address: "localhost:99999", namespace: a }' },
       /temporal\.address: .*a port from 1 to 65535/,
     ],
-    [
-      { temporal: '{ address: "localhost:1", namespace: a, ui: "localhost:8080" }' },
-      /temporal\.ui: .*http:\/\//,
-    ],
+    [{ temporal: '{ address: "localhost:1", namespace: a, ui: "the UI" }' }, /temporal\.ui: .*https:\/\//],
     [{ aws: '{ region: us-east-1, endpoint: "localhost:4566" }' }, /aws\.endpoint: .*http:\/\//],
     [{ store: '{ bucket: "s3://My_Zones/" }' }, /store\.bucket: .*an S3 bucket name/],
     [{ environment: '{ name: prod, domain: Example.COM. }' }, /environment\.domain: .*lower case/],
@@ -300,4 +298,17 @@ test('a tag named like a method of Object is kept, and can be removed', async ()
   const { tags } = await zone({ tags: '{ constructor: a, toString: b }' });
   assert.deepEqual(diffTags({}, tags), { constructor: 'a', toString: 'b' });
   assert.deepEqual(diffTags(tags, {}), { constructor: null, toString: null });
+});
+
+test('a Temporal UI without a scheme is read as HTTP, with a warning', () => {
+  const warnings: string[] = [];
+  const uiOf = (ui: string) =>
+    withWarningsSentTo(
+      (line) => warnings.push(line),
+      () => context({ temporal: `{ address: "localhost:1", namespace: a, ui: "${ui}" }` }).temporal.ui,
+    );
+  assert.deepEqual([uiOf('https://ui.example.com'), warnings], ['https://ui.example.com', []]);
+  assert.equal(uiOf('localhost:8233'), 'http://localhost:8233');
+  assert.match(warnings.join(), /^deprecated: "temporal\.ui"/);
+  assert.equal(uiOf('javascript:void(0)'), undefined);
 });

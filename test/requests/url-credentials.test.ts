@@ -18,6 +18,7 @@ import { prepareRollingUpdate } from '../../clients/requests/rolling-service-upd
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { prepareUpdateZone } from '../../clients/requests/update-zone.ts';
 import { temporalUiLink } from '../../connections/contexts.ts';
+import { withWarningsSentTo } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -121,6 +122,22 @@ test('a new zone with a credential that would be stored is refused, and the erro
     [withChart('chart', url), /resources\[0\]\.values\.greeting: .*Secret/],
   ] as const)
     await assert.rejects(create(changes), refusal(message));
+});
+
+test('the refusal names a setting, with which the URL is used as written and a warning is printed', async (t) => {
+  const webhook = 'https://example.com/?token=hunter2';
+  const zone = { monitoring: true, alerts: [{ webhook }] };
+  await assert.rejects(create(zone), refusal(/ZONEWRIGHT_ALLOW_URL_CREDENTIALS=1/));
+  process.env['ZONEWRIGHT_ALLOW_URL_CREDENTIALS'] = '1';
+  t.after(() => delete process.env['ZONEWRIGHT_ALLOW_URL_CREDENTIALS']);
+  const lines: string[] = [];
+  const { input, plan } = await withWarningsSentTo(
+    (line) => lines.push(line),
+    () => create(zone),
+  );
+  assert.partialDeepStrictEqual(input.spec.alerts, [{ webhook }]);
+  assert.match(lines.join(), /alerts\[0\]\.webhook has a credential/);
+  assert.doesNotMatch(plan + lines.join(), /hunter2/);
 });
 
 test("a private chart is rendered, and its credential is neither in the request nor among Helm's arguments", async () => {

@@ -33,7 +33,7 @@ export function addOpListCommands(op: CliCommand): void {
     )
     .action(
       commandAction(async (output, filter: OperationFilter) => {
-        await checkZoneName(filter.zone);
+        await checkZoneName(output, filter.zone);
         const operations = await withTemporal((session) => list(session, output, filter));
         const documents = operations.map(({ said: _explanation, ...one }) => one);
         const rows = operations.map(rowOf);
@@ -48,8 +48,8 @@ export function addOpListCommands(op: CliCommand): void {
     .description('export operations with their input, decisions, steps and outcome as JSON lines')
     .example('op export --zone zone03 --since 30d')
     .action(
-      commandAction(async (_output, filter: OperationFilter) => {
-        await checkZoneName(filter.zone);
+      commandAction(async (output, filter: OperationFilter) => {
+        await checkZoneName(output, filter.zone);
         await checkOperationType(filter.type);
         const { exportOperations } = await import('../../operations/history.ts');
         const all = { ...filter, all: true, limit: Infinity };
@@ -142,12 +142,14 @@ async function warnOfUnservedVersions({ client }: TemporalSession, output: Outpu
     );
 }
 
-/** @throws {ClientError} if the zone name is invalid */
-async function checkZoneName(zone: string | undefined): Promise<void> {
+/** Refuses a misspelled zone name, because an empty list would hide the typo. Any other word only gets a warning. */
+async function checkZoneName(output: Output, zone: string | undefined): Promise<void> {
   if (zone === undefined) return;
   const { zoneNameSchema } = await import('../../../domain/zone/spec/zone-names.ts');
   const [issue] = zoneNameSchema.safeParse(zone).error?.issues ?? [];
   if (issue === undefined) return;
+  if (!issue.message.includes('did you mean'))
+    return output.progress(`warning: no zone can be called "${zone}"; expected ${issue.message}`);
   throw new ClientError(EXIT.usage, `Cannot list operations of zone "${zone}"`, {
     expectation: issue.message,
   });
