@@ -10,14 +10,10 @@ import {
   type Span,
   type SpanOptions,
 } from '@opentelemetry/api';
-import type { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
 import type { WorkflowClientInterceptor } from '@temporalio/client';
 import { defaultPayloadConverter, type Headers } from '@temporalio/common';
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { TRACE_HEADER } from '../domain/tracing.ts';
-import { OutboundAgent } from './proxy.ts';
 
 /** Trace and span id generator. Ids are random unless `known` presets the next span id, as for a workflow run's span. */
 const ids = {
@@ -38,46 +34,9 @@ const ids = {
  */
 export async function startTracing(service: string): Promise<() => Promise<void>> {
   // Import the SDK lazily: it takes as long to load as the rest of a command, and most users never enable tracing.
-  const { NodeSDK } = await import('@opentelemetry/sdk-node');
-  const traceExporter = hasProxy(process.env) ? await exporterBehindProxy(process.env) : undefined;
-  const sdk = new NodeSDK({
-    ...(traceExporter && { traceExporter }),
-    serviceName: process.env['OTEL_SERVICE_NAME'] ?? service,
-    idGenerator: ids,
-    // Metrics go to Prometheus and logs to journald, not through OpenTelemetry.
-    metricReaders: [],
-    logRecordProcessors: [],
-  });
-  sdk.start();
-  return () => sdk.shutdown().catch(() => undefined);
-}
-
-/**
- * Returns a trace exporter that follows the proxy variables, or `undefined` to let the SDK choose one. The SDK's own
- * exporters either ignore the proxy or send even loopback traffic to it.
- */
-async function exporterBehindProxy(env: NodeJS.ProcessEnv): Promise<OTLPTraceExporter | undefined> {
-  const otlp = (name: string): string | undefined =>
-    env[`OTEL_EXPORTER_OTLP_TRACES_${name}`] || env[`OTEL_EXPORTER_OTLP_${name}`];
-  if (otlp('PROTOCOL') === 'grpc') {
-    // This exporter takes no proxy option, but grpc-js gives these two variables priority over the usual ones.
-    const endpoint = otlp('ENDPOINT') || 'http://localhost:4317';
-    const url = new URL(endpoint.includes('://') ? endpoint : `https://${endpoint}`);
-    const proxy = proxyFor(url, env);
-    if (proxy === undefined) env['no_grpc_proxy'] ??= url.hostname;
-    else env['grpc_proxy'] ??= proxy;
-    return undefined;
-  }
-  if ((env['OTEL_TRACES_EXPORTER'] || 'otlp') !== 'otlp') return undefined;
-  const { OTLPTraceExporter } = await (otlp('PROTOCOL') === 'http/json'
-    ? import('@opentelemetry/exporter-trace-otlp-http')
-    : import('@opentelemetry/exporter-trace-otlp-proto'));
-  // With a custom HTTP agent, the exporter no longer reads the TLS certificate variables, so read them here.
-  const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
-    const path = otlp(name);
-    return path ? readFileSync(path) : undefined;
-  });
-  return new OTLPTraceExporter({ httpAgentOptions: () => new OutboundAgent({ ca, cert, key }) });
+  const { registerTracerProvider } = await import('./trace-export.ts');
+  const provider = await registerTracerProvider(service, ids);
+  return () => provider.shutdown().catch(() => undefined);
 }
 
 interface SpanPlacement extends SpanOptions {

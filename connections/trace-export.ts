@@ -1,0 +1,92 @@
+/** Sets up OpenTelemetry's tracer provider and exporters from the standard `OTEL_*` variables. */
+import { readFileSync } from 'node:fs';
+import { diag, DiagConsoleLogger } from '@opentelemetry/api';
+import { diagLogLevelFromString, getStringFromEnv, getStringListFromEnv } from '@opentelemetry/core';
+import * as resources from '@opentelemetry/resources';
+import {
+  BatchSpanProcessor,
+  ConsoleSpanExporter,
+  NodeTracerProvider,
+  type IdGenerator,
+  type SpanExporter,
+} from '@opentelemetry/sdk-trace-node';
+import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
+import { printWarning } from './deprecation.ts';
+import { OutboundAgent } from './proxy.ts';
+
+/** By their names in `OTEL_NODE_RESOURCE_DETECTORS`. Later ones take precedence. */
+const DETECTORS = {
+  serviceinstance: resources.serviceInstanceIdDetector,
+  process: resources.processDetector,
+  host: resources.hostDetector,
+  os: resources.osDetector,
+  env: resources.envDetector,
+};
+
+/** The SDK itself reads the variables for sampling, batching and span limits. */
+export async function registerTracerProvider(
+  service: string,
+  idGenerator: IdGenerator,
+): Promise<NodeTracerProvider> {
+  const logLevel = diagLogLevelFromString(getStringFromEnv('OTEL_LOG_LEVEL'));
+  if (logLevel !== undefined) diag.setLogger(new DiagConsoleLogger(), logLevel);
+  const names = [...new Set(getStringListFromEnv('OTEL_TRACES_EXPORTER') ?? ['otlp'])];
+  const exporters = names.includes('none') ? [] : await Promise.all(names.map(createExporter));
+  const provider = new NodeTracerProvider({
+    idGenerator,
+    resource: describeProcess(getStringFromEnv('OTEL_SERVICE_NAME') ?? service),
+    spanProcessors: exporters.flatMap((exporter) => (exporter ? [new BatchSpanProcessor(exporter)] : [])),
+  });
+  provider.register();
+  return provider;
+}
+
+function describeProcess(service: string): resources.Resource {
+  const wanted = getStringListFromEnv('OTEL_NODE_RESOURCE_DETECTORS') ?? ['all'];
+  const detectors = Object.entries(DETECTORS)
+    .filter(([name]) => wanted.includes('all') || wanted.includes(name))
+    .map(([, detector]) => detector);
+  return resources
+    .defaultResource()
+    .merge(resources.detectResources({ detectors }))
+    .merge(resources.resourceFromAttributes({ 'service.name': service }));
+}
+
+async function createExporter(name: string): Promise<SpanExporter | undefined> {
+  if (name === 'otlp') return otlpSetting('PROTOCOL') === 'grpc' ? grpcExporter() : httpExporter();
+  if (name === 'zipkin') return new (await import('@opentelemetry/exporter-zipkin')).ZipkinExporter();
+  if (name === 'console') return new ConsoleSpanExporter();
+  printWarning(`warning: OTEL_TRACES_EXPORTER has "${name}"; expected otlp, zipkin, console or none`);
+  return undefined;
+}
+
+const otlpSetting = (name: string): string | undefined =>
+  (
+    getStringFromEnv(`OTEL_EXPORTER_OTLP_TRACES_${name}`) ?? getStringFromEnv(`OTEL_EXPORTER_OTLP_${name}`)
+  )?.trim();
+
+async function grpcExporter(): Promise<SpanExporter> {
+  const { env } = process;
+  if (hasProxy(env)) {
+    // This exporter takes no proxy option, but grpc-js gives these two variables priority over the usual ones.
+    const endpoint = otlpSetting('ENDPOINT') ?? 'http://localhost:4317';
+    const url = new URL(endpoint.includes('://') ? endpoint : `https://${endpoint}`);
+    const proxy = proxyFor(url, env);
+    if (proxy === undefined) env['no_grpc_proxy'] ??= url.hostname;
+    else env['grpc_proxy'] ??= proxy;
+  }
+  return new (await import('@opentelemetry/exporter-trace-otlp-grpc')).OTLPTraceExporter();
+}
+
+async function httpExporter(): Promise<SpanExporter> {
+  const { OTLPTraceExporter } = await (otlpSetting('PROTOCOL') === 'http/json'
+    ? import('@opentelemetry/exporter-trace-otlp-http')
+    : import('@opentelemetry/exporter-trace-otlp-proto'));
+  if (!hasProxy(process.env)) return new OTLPTraceExporter();
+  // Only a custom HTTP agent follows the proxy variables, and with one the exporter no longer reads these.
+  const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
+    const path = otlpSetting(name);
+    return path ? readFileSync(path) : undefined;
+  });
+  return new OTLPTraceExporter({ httpAgentOptions: () => new OutboundAgent({ ca, cert, key }) });
+}
