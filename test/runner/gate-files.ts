@@ -170,6 +170,7 @@ export const GATE_FILES = {
     'test/system/tutorial.test.ts': 4.5,
     'test/system/real-kernel.test.ts': 20.1,
     'test/system/upgrade-from-0.2.0.test.ts': 15.2,
+    'test/system/upgrade-from-0.3.0.test.ts': 12,
     'test/operations/hostile.test.ts': 2.6,
   },
 } as const satisfies Record<string, Readonly<Record<string, number>>>;

@@ -9,19 +9,21 @@ import { runCommand } from '../../toolchain/run.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** `packages` are the npm packages that a release needs and today's code does not, at the versions of its lock file. */
+/**
+ * `packages` are the npm packages that a release needs and today's code does not, at the versions of its lock file.
+ * `kubernetes` is the version of its example zone, and the only one that 0.1.0 and 0.2.0 can run.
+ */
 const RELEASES = {
   '0.1.0': {
     commit: '656dbbecca0fe616f276b99352f85c70aedc76f0',
     packages: ['cli-table3@0.6.5', 'listr2@9.0.5'],
+    kubernetes: '1.36.3',
   },
-  '0.2.0': { commit: '5e611f96b6cb4cfaecaacb61b58ff427d313b292', packages: [] },
+  '0.2.0': { commit: '5e611f96b6cb4cfaecaacb61b58ff427d313b292', packages: [], kubernetes: '1.36.3' },
+  '0.3.0': { commit: '3f1abddae289c55c9d6c7ef72053b64e5ae4cf71', packages: [], kubernetes: '1.34.3' },
 } as const;
 
 export type Release = keyof typeof RELEASES;
-
-/** The only version that these releases can run: their kubelet configuration fails on earlier ones. */
-export const OLD_KUBERNETES = '1.36.3';
 
 const SANDBOX_TOOLS = ['debian-packages', 'base-root', 'temporal', 'moto', 'versitygw', 'unbound'] as const;
 const IMAGE_TOOLS = [
@@ -79,7 +81,7 @@ async function unpack(release: Release, folder: string): Promise<void> {
 export async function toolVariables(release: Release): Promise<Record<string, string>> {
   const paths = {
     ...(await obtainAllTools(SANDBOX_TOOLS)),
-    ...(await obtainAllTools(IMAGE_TOOLS, { pinned: true, kubernetes: OLD_KUBERNETES })),
+    ...(await obtainAllTools(IMAGE_TOOLS, { pinned: true, kubernetes: RELEASES[release].kubernetes })),
   };
   return {
     ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [envVariableForToolPath(tool), path])),

@@ -3,41 +3,33 @@
  * is then migrated. 0.1.0 had no watches. Each test builds on those before it.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, suite, test, type TestContext } from 'node:test';
+import { after, before, suite, test } from 'node:test';
 import type { UnversionedOperation } from '../../clients/requests/migrate-zone.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { type LoadTestReport, startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import type { MigrateZoneResult } from '../../workflows/zone/migrate-zone.ts';
-import { assertRequests } from '../request-loss.ts';
-import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
+import { kubectl, machinesOf, powerCut } from './machines.ts';
 import { openRelease } from './old-release.ts';
-import { inventory, until } from './cli.ts';
-
-const ZONE = 'zone03';
-const ROLL = `roll-${ZONE}-web`;
-const SCHEDULE = `backup-${ZONE}`;
-const REQUESTS_PER_SECOND = 50;
-const OUTLIVES_ZONE = /^(delegation-set|image|kms-key|s3-prefix|snapshot) /;
-
-interface BackupDone {
-  readonly result: { readonly backup: string; readonly verdict: string };
-}
+import { until } from './cli.ts';
+import {
+  type BackupDone,
+  configMaps,
+  machine,
+  questionOf,
+  roll,
+  ROLL,
+  SCHEDULE,
+  upgradeScenario,
+  versionsServed,
+  ZONE,
+} from './upgrade-scenario.ts';
 
 const release = await openRelease('0.1.0');
 const { oldCli, newCli } = release;
-// The helpers that enter machines find the sandbox by this variable.
-process.env['ZONEWRIGHT_SANDBOX_HOME'] = release.home;
-
-/** The example services of 0.1.0, answering with another version. */
-function servicesFile(version: string, image = 'zonewright.dev/busybox:1'): string {
-  const path = join(release.home, `services-${version}.yml`);
-  const example = readFileSync(release.example('services.yml'), 'utf8');
-  writeFileSync(path, example.replace('web v1', `web ${version}`).replace('zonewright.dev/busybox:1', image));
-  return path;
-}
+const { servicesFile, withoutLoss, createZone, testRoll, testJoinAndRemoval, destroyZone } =
+  upgradeScenario(release);
 
 /** The built-in recipe, with the marker of a machine without internet access, which the source image of 0.1.0's sandbox lacks. */
 function recipe(name: string): string {
@@ -49,75 +41,20 @@ function recipe(name: string): string {
   return folder;
 }
 
-const roll = (file: string): string[] => [
-  'service',
-  'roll',
-  ZONE,
-  'web',
-  '--file',
-  file,
-  '--soak',
-  '1s',
-  '--yes',
-];
-
-async function machine(name: string): Promise<Machine> {
-  const found = (await machinesOf(ZONE)).get(name);
-  assert.ok(found, `${name} is not running`);
-  return found;
-}
-
 const migrate = async (...flags: string[]): Promise<MigrateZoneResult> =>
   (await newCli.json<{ result: MigrateZoneResult }>('migrate', ZONE, '--yes', '--wait', '8m', ...flags))
     .result;
 
-const questionOf = async (cli: typeof oldCli, id: string): Promise<string | undefined> =>
-  (await cli.json<{ explanation: { question?: { id: string } } }>('op', 'explain', id)).explanation.question
-    ?.id;
-
-const configMaps = async (): Promise<string> =>
-  kubectl(await machine('border-0'), 'get', 'configmap', '-o', 'name');
-
-const versionsServed = ({ answers }: LoadTestReport): string[] =>
-  [...new Set(Object.keys(answers).map((answer) => answer.split(' ')[1] ?? ''))].toSorted();
-
-/** Runs `body` while the service is under load, and fails if a request does. */
-async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadTestReport> {
-  const load = startHttpLoadGenerator({
-    url: `http://${(await machine('border-0')).publicIp}/`,
-    host: `web.${ZONE}.${release.state.environmentDomain}`,
-    rate: REQUESTS_PER_SECOND,
-    keepAlive: true,
-  });
-  t.after(() => load.stop());
-  await body();
-  const report = await load.stop();
-  t.diagnostic(`${report.sent} requests, ${report.failed} failed`);
-  assertRequests(report, { minSent: REQUESTS_PER_SECOND });
-  return report;
-}
-
-async function assertWorkers(...names: string[]): Promise<void> {
-  const machines = await machinesOf(ZONE);
-  const expected = names.map((name) => `${machines.get(name)?.id}.worker.zone.local`);
-  const ready = (await nodes(await machine('border-0'))).filter(isReady).map(({ metadata }) => metadata.name);
-  assert.deepEqual(ready.toSorted(), expected.toSorted());
-}
-
 suite('a zone of 0.1.0 under the current control plane', () => {
-  let atStart: string[];
   let oldBackup: string;
   let backup: string;
 
   before(async () => {
-    await release.up();
-    atStart = await inventory();
-    await oldCli.good('zone', 'create', release.example('zone.yaml'), '--yes');
-    await oldCli.good('service', 'apply', servicesFile('v1'), '--zone', ZONE, '--soak', '1s', '--yes');
+    await createZone();
     await kubectl(await machine('border-0'), 'create', 'configmap', 'from-old-release');
     oldBackup = (await oldCli.json<BackupDone>('etcd', 'backup', ZONE)).result.backup;
     await oldCli.good('etcd', 'backup', ZONE, '--every', '1d', '--keep-weekly', '52');
-    const broken = servicesFile('v2', 'zonewright.dev/missing:1');
+    const broken = servicesFile('v2', (text) => text.replace('/busybox:1', '/missing:1'));
     await oldCli.good(...roll(broken), '--give-up', '10s', '--on-failure', 'ask', '--detach');
     await until('the roll to ask', 180, () => questionOf(oldCli, ROLL), 2_000);
     await release.addZoneProxy();
@@ -172,25 +109,14 @@ suite('a zone of 0.1.0 under the current control plane', () => {
     assert.ok(!('retention' in input));
   });
 
-  test('a roll loses no request', async (t) => {
-    const report = await withoutLoss(t, () => newCli.good(...roll(servicesFile('v3'))));
-    assert.deepEqual(versionsServed(report), ['v1', 'v3']);
-  });
+  testRoll('v1', 'v3');
 
   test('a backup of 0.1.0 is still proven', async () => {
     const { result } = await newCli.json<BackupDone>('etcd', 'prove', ZONE, oldBackup);
     assert.match(result.verdict, /proven$/);
   });
 
-  test('a worker joins', async () => {
-    await newCli.good('node', 'join', ZONE, '--yes');
-    await assertWorkers('worker-0', 'worker-1', 'worker-2');
-  });
-
-  test('a worker of 0.1.0 is removed without a lost request', async (t) => {
-    await withoutLoss(t, () => newCli.good('node', 'remove', ZONE, 'worker-0', '--yes'));
-    await assertWorkers('worker-1', 'worker-2');
-  });
+  testJoinAndRemoval();
 
   test('the schedule produces a proven backup', async () => {
     const { result } = await newCli.json<BackupDone>('schedule', 'trigger', SCHEDULE);
@@ -230,9 +156,5 @@ suite('a zone of 0.1.0 under the current control plane', () => {
     assert.deepEqual(versionsServed(report), ['v3']);
   });
 
-  test('the zone is destroyed', async () => {
-    await newCli.good('zone', 'destroy', ZONE, '--yes');
-    const left = (await inventory()).filter((item) => !atStart.includes(item) && !OUTLIVES_ZONE.test(item));
-    assert.deepEqual(left, []);
-  });
+  test('the zone is destroyed', destroyZone);
 });
