@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { goPackage, goModuleCacheFolder } from './go-module.ts';
-import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import { unpackDebianPackages, DEBIAN_SUITE } from './debian-archive.ts';
 import { installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
 import { writeContainerImagesTar } from './save-images.ts';
 import type { ToolPackage, Tool } from './tool.ts';
@@ -60,7 +60,7 @@ const imagesAndCharts: ToolPackage = {
   ],
   make: async (folder, context, finalFolder) => {
     const root = join(folder, 'root');
-    await debootstrap('extract', PACKAGES, root, context);
+    await unpackDebianPackages(PACKAGES, root, context);
     await installFromPipLockFile(
       DASHBOARD,
       join(root, 'packages'),

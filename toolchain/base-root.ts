@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import { DEBIAN_SUITE, hostSourcesOfSuite } from './debian-archive.ts';
 import type { ToolPackage, Tool } from './tool.ts';
 
 /** Packages of the machines' base system. cloud-init stays unconfigured without python3-cffi-backend. */
@@ -43,7 +43,15 @@ export function debianRootFilesystem(name: string, packages: readonly string[]):
     seconds: 110,
     from: 'Debian',
     cacheKey: async () => packages,
-    make: (folder, context) => debootstrap('minbase', packages, join(folder, 'root.tar'), context),
+    make: async (folder, context) => {
+      await context.obtainDependency('debian-packages');
+      const options = ['--variant=minbase', `--include=${packages.join(',')}`];
+      // Without sources, mmdebstrap uses Debian's default mirror.
+      const args = [options, DEBIAN_SUITE, join(folder, 'root.tar'), hostSourcesOfSuite() ?? []].flat();
+      await context.run('mmdebstrap', args, {
+        message: `building a Debian ${DEBIAN_SUITE} root file system`,
+      });
+    },
   };
   return {
     name,

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { goPackage } from './go-module.ts';
-import { DEBIAN_SUITE } from './mmdebstrap.ts';
+import { DEBIAN_SUITE } from './debian-archive.ts';
 import { definePrebuiltPackage } from './release.ts';
 import type { ToolPackage, Tool } from './tool.ts';
 

@@ -23,6 +23,12 @@ const build = goPackage({
   seconds: 100,
   module: SANDBOX_GO_MODULE,
   binaries: { coredns: './coredns' },
+  // Generated clients for every Kubernetes API, of which CoreDNS watches three. No DNS query runs them.
+  unoptimized: [
+    'k8s.io/api/...',
+    'k8s.io/client-go/applyconfigurations/...',
+    'k8s.io/client-go/kubernetes/...',
+  ],
 });
 
 /** The DNS server of pods, and of the sandbox's hosted zones. conda-forge's is from 2021, too old to put into an image. */

@@ -1,6 +1,9 @@
 import type { Tool } from './tool.ts';
 
 const PACKAGES = [
+  // On Ubuntu, mmdebstrap needs these two to verify Debian's archive.
+  'debian-archive-keyring',
+  'gpg',
   'e2fsprogs',
   'iproute2',
   'kmod',

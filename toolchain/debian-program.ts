@@ -1,12 +1,15 @@
 import { chmodSync, copyFileSync, cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import { unpackDebianPackages, DEBIAN_SUITE } from './debian-archive.ts';
 import type { BuildContext, ToolPackage } from './tool.ts';
 
-/** A wrapper script that runs a program from the adjacent `lib` folder, using the loader and libraries copied there. */
+/**
+ * A wrapper script that runs a program from the adjacent `lib` folder, using the loader and libraries copied there. The
+ * program gets the wrapper as `argv[0]`, because HAProxy executes that to reload.
+ */
 export const wrapperScript = (name: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
-exec "$here/lib/ld.so" --library-path "$here/lib" "$here/lib/${name}" "$@"
+exec "$here/lib/ld.so" --argv0 "$0" --library-path "$here/lib" "$here/lib/${name}" "$@"
 `;
 
 /**
@@ -32,7 +35,7 @@ export function debianProgram(
     make: async (folder, context) => {
       const root = join(folder, 'root');
       try {
-        await debootstrap('extract', [packageName], root, context);
+        await unpackDebianPackages([packageName], root, context);
         await copyProgramWithLibraries(root, program, join(folder, 'lib'), context);
         if (share !== undefined) cpSync(join(root, share), join(folder, 'share'), { recursive: true });
       } finally {

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { createToolBuildContext } from './build-context.ts';
 import { CacheError, writableCacheFolder } from './cache-folder.ts';
 import { ensureCacheFolder, cacheFolderOfPackage } from './cache.ts';
-import { installPackages, missingPackages } from './debian.ts';
+import { DebianError, installPackages, missingPackages } from './debian.ts';
 import { executablesOnPath, findAcceptedProgramOnPath } from './on-path.ts';
 import { isThisPlatform, type Platform, platformName, thisPlatform } from './platform.ts';
 import {
@@ -116,6 +116,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
           run: () => makePackage(candidate, context),
         }));
   const causes: string[] = [];
+  let needsInstallation = false;
   for (const { from, run } of attempts) {
     try {
       const folder = await run();
@@ -124,11 +125,18 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
     } catch (error) {
       if (context.signal?.aborted || error instanceof CacheError) throw error;
       causes.push(`${from}: ${error instanceof Error ? error.message : String(error)}`);
+      needsInstallation =
+        error instanceof DebianError || (error instanceof ToolUnavailableError && error.needsInstallation);
       // A wrong checksum can mean tampering, so report it instead of falling back to the next source.
       if (error instanceof ChecksumError) break;
     }
   }
-  throw new ToolUnavailableError(tool, causes, adviceFor(tool, context.platform, options.pinned));
+  throw new ToolUnavailableError(
+    tool,
+    causes,
+    adviceFor(tool, context.platform, options.pinned),
+    needsInstallation,
+  );
 }
 
 async function install(packages: readonly string[], seconds: number, context: BuildContext): Promise<void> {

@@ -5,7 +5,7 @@
 import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { wrapperScript, copyProgramWithLibraries } from './debian-program.ts';
-import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import { unpackDebianPackages, DEBIAN_SUITE } from './debian-archive.ts';
 import { writeContainerImagesTar } from './save-images.ts';
 import type { BuildContext, ToolPackage, Tool } from './tool.ts';
 
@@ -29,7 +29,7 @@ const IMAGES = {
 
 async function makeRoot(folder: string, context: BuildContext): Promise<string> {
   const [debian, root] = [join(folder, 'debian'), join(folder, 'root')];
-  await debootstrap('extract', PACKAGES, debian, context);
+  await unpackDebianPackages(PACKAGES, debian, context);
   const bin = join(root, 'bin');
   for (const program of PROGRAMS) {
     await copyProgramWithLibraries(debian, program, join(bin, 'lib'), context);

@@ -5,8 +5,8 @@ import pLimit from 'p-limit';
 import { cacheRoot } from './cache-folder.ts';
 import { type BuildContext, type ToolPackage, PROGRESS_QUEUED } from './tool.ts';
 
-/** Allows two Go builds at a time. Linking and the largest packages use one CPU, which leaves one for another. */
-const limitBuilds = pLimit(2);
+/** Builds run one at a time. Two at once would each compile the dependencies that neither finds in Go's cache yet. */
+const limitBuilds = pLimit(1);
 /** The Go module shared by the programs that the sandbox needs at startup, so common dependencies compile once. */
 export const SANDBOX_GO_MODULE = 'sandbox';
 
@@ -16,6 +16,8 @@ export interface GoBuild {
   /** Values to set with the linker's `-X` flag, keyed by Go variable. */
   readonly variables?: Readonly<Record<string, string>>;
   readonly tags?: readonly string[];
+  /** Patterns of large packages that rarely run. They are compiled without optimization, which is much faster. */
+  readonly unoptimized?: readonly string[];
 }
 
 export interface GoOptions extends GoBuild {
@@ -53,7 +55,7 @@ export function goPackage(options: GoOptions): GoPackage {
 
 /** Builds the programs of the module in the folder `module` into `folder`. */
 export async function buildGo(
-  { binaries, variables = {}, tags }: GoBuild,
+  { binaries, variables = {}, tags, unoptimized = [] }: GoBuild,
   module: string,
   folder: string,
   context: BuildContext,
@@ -70,6 +72,7 @@ export async function buildGo(
   const linker = ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)];
   // Debug information takes a tenth of the compile time, and the linker drops it anyway.
   const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags', linker.join(' '), '-o', `${folder}/`];
+  flags.push(...unoptimized.map((pattern) => `-gcflags=${pattern}=-dwarf=false -N -l`));
   context.report(PROGRESS_QUEUED);
   await limitBuilds(() =>
     runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),

@@ -12,6 +12,7 @@ import { type ToolLocation, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
 import { exampleImages } from './example-images.ts';
 import { go } from './go.ts';
+import { haproxy } from './haproxy.ts';
 import { helm } from './helm.ts';
 import { java } from './java.ts';
 import { rootFilesystemWithKernel } from './kernel-root.ts';
@@ -66,6 +67,7 @@ export const TOOLS = {
   coredns,
   'oauth2-proxy': oauth2Proxy,
   unbound,
+  haproxy,
   node,
   'debian-packages': debianPackages,
   'test-packages': debianPackagesForTests,

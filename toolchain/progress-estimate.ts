@@ -3,14 +3,19 @@ import { availableParallelism } from 'node:os';
 import { type ToolProgress, PROGRESS_READY, PROGRESS_QUEUED } from './tool.ts';
 
 /** An unchanged status is repeated after this time, to show that the build is still running. */
-const REPEAT_MS = 60_000;
-/** A step's remaining time is never estimated below this fraction of its usual duration. */
-const MIN_REMAINING_FRACTION = 0.1;
+const REPEAT_MS = 20_000;
+/** The usual pace has the weight of this much finished work, so that one small tool cannot swing the estimate. */
+const USUAL_PACE_SECONDS = 100;
 
 interface TrackedProgress extends ToolProgress {
-  /** `elapsedMs` at the time this message first appeared. */
-  readonly sinceMs: number;
+  /** The processor seconds that the tool has had, assuming that running tools share the processors equally. */
+  spent: number;
 }
+
+const isReady = ({ message }: ToolProgress): boolean => message === PROGRESS_READY;
+const isRunning = (progress: ToolProgress): boolean =>
+  !isReady(progress) && progress.message !== PROGRESS_QUEUED;
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
 
 /**
  * @param write receives lines such as `3 of 9 ready; versitygw: building with Go; about 12 minutes left`
@@ -22,29 +27,31 @@ export function createProgressEstimator(
   now: () => number = () => performance.now(),
 ): (progress: ToolProgress) => void {
   const tools = new Map<string, TrackedProgress>();
-  let writtenAt = -Infinity;
+  let [writtenAt, countedAt] = [-Infinity, now()];
   return (progress) => {
-    const { tool, message, elapsedMs } = progress;
+    const running = [...tools.values()].filter(isRunning);
+    for (const one of running) one.spent += (((now() - countedAt) / 1000) * processors) / running.length;
+    countedAt = now();
+    const { tool, message } = progress;
     const before = tools.get(tool);
-    const isNew = before?.message !== message;
-    tools.set(tool, { ...progress, sinceMs: isNew ? elapsedMs : before.sinceMs });
-    if (message === PROGRESS_QUEUED || message === PROGRESS_READY) return;
-    if (!isNew && now() - writtenAt < REPEAT_MS) return;
+    tools.set(tool, { ...progress, spent: before?.spent ?? 0 });
+    if (!isRunning(progress) || (before?.message === message && now() - writtenAt < REPEAT_MS)) return;
     writtenAt = now();
     const all = [...tools.values()];
-    const ready = all.filter((one) => one.message === PROGRESS_READY).length;
-    write(`${ready} of ${all.length} ready; ${tool}: ${message}; ${formatTimeLeft(all, processors)}`);
+    write(
+      `${all.filter(isReady).length} of ${all.length} ready; ${tool}: ${message}; ${formatTimeLeft(all, processors)}`,
+    );
   };
 }
 
+/** Scales the usual times by this computer's pace, which the finished and the overdue tools show. */
 function formatTimeLeft(tools: readonly TrackedProgress[], processors: number): string {
-  const seconds = tools
-    .filter(({ message }) => message !== PROGRESS_READY)
-    .map(({ message, seconds: usual, elapsedMs, sinceMs }) =>
-      message === PROGRESS_QUEUED
-        ? usual
-        : Math.max(usual * MIN_REMAINING_FRACTION, usual - (elapsedMs - sinceMs) / 1000),
-    );
-  const minutes = Math.ceil(seconds.reduce((total, one) => total + one, 0) / processors / 60);
+  const measured = tools.filter((one) => isReady(one) || one.spent > one.seconds);
+  const total = (field: 'spent' | 'seconds'): number =>
+    USUAL_PACE_SECONDS + sum(measured.map((one) => one[field]));
+  const pace = total('spent') / total('seconds');
+  const left = sum(tools.map((one) => (isReady(one) ? 0 : Math.max(0, one.seconds * pace - one.spent))));
+  if (left === 0) return 'taking longer than usual';
+  const minutes = Math.ceil(left / processors / 60);
   return minutes <= 1 ? 'about a minute left' : `about ${minutes} minutes left`;
 }

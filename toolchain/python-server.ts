@@ -15,7 +15,7 @@ export interface PythonServer {
 /** The wrapper script. It locates its packages relative to itself, because the folder is renamed after the build. */
 const wrapperScript = (python: string, main: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
-export PYTHONNOUSERSITE=1 PYTHONDONTWRITEBYTECODE=1 PYTHONPATH="$here/../packages"
+export PYTHONNOUSERSITE=1 PYTHONDONTWRITEBYTECODE= PYTHONPATH="$here/../packages"
 exec ${python} -c '${main}' "$@"
 `;
 
@@ -31,7 +31,7 @@ export function pythonServer({ name, version, command, main }: PythonServer): To
         {
           name,
           version,
-          seconds: 60,
+          seconds: 25,
           from: 'PyPI',
           prepare: async (context) => void (await ensurePython(context)),
           cacheKey: async (context) => {

@@ -1,6 +1,7 @@
 /** Installs packages from PyPI using a committed lock file. pip rejects any file whose hash is not listed. */
-import { readFileSync, rmSync } from 'node:fs';
+import { globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { unpackPackages } from './debian-archive.ts';
 import { installPackages } from './debian.ts';
 import type { BuildContext } from './tool.ts';
 
@@ -53,14 +54,17 @@ export async function installFromPipLockFile(
   const environment = `${folder}.venv`;
   const message = `installing ${lock} from PyPI`;
   try {
-    await makeEnvironment(python, environment, context);
+    const [command, ...pip] = await obtainPip(python, environment, context);
     await context.run(
-      join(environment, 'bin', 'pip'),
+      command,
       [
+        ...pip,
         'install',
         '--quiet',
         '--no-input',
         '--no-deps',
+        // Python compiles the few modules that are used when it first imports them.
+        '--no-compile',
         '--require-hashes',
         `--python-version=${runBy}`,
         '--target',
@@ -75,14 +79,19 @@ export async function installFromPipLockFile(
   }
 }
 
-/** Creates a virtual environment, installing python3-venv if needed, because Debian packages it separately. */
-async function makeEnvironment(python: Python, folder: string, context: BuildContext): Promise<void> {
-  const make = () => context.run(python.executable, ['-m', 'venv', folder]);
+/** Returns the command line of a pip in `folder`. Debian packages pip separately, and a user may be unable to install it. */
+async function obtainPip(
+  { executable }: Python,
+  folder: string,
+  context: BuildContext,
+): Promise<[string, ...string[]]> {
   try {
-    await make();
+    await context.run(executable, ['-m', 'venv', folder]);
+    return [join(folder, 'bin', 'pip')];
   } catch {
-    await installPackages(['python3-venv'], context);
     rmSync(folder, { recursive: true, force: true });
-    await make();
+    await unpackPackages(['python3-pip-whl'], folder, context);
+    const [wheel = ''] = globSync('usr/share/python-wheels/pip-*.whl', { cwd: folder });
+    return [executable, join(folder, wheel, 'pip')];
   }
 }

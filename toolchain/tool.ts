@@ -107,13 +107,16 @@ export class ToolUnavailableError extends Error {
   override readonly name = 'ToolUnavailableError';
   readonly exitCode = 2;
   readonly tool: string;
+  /** True if it needs a system package that zonewright cannot install, for lack of root or of apt. */
+  readonly needsInstallation: boolean;
 
-  constructor(tool: Tool, causes: readonly string[], advice: string) {
+  constructor(tool: Tool, causes: readonly string[], advice: string, needsInstallation = false) {
     const details = causes.map((cause) => `  ${cause.replaceAll('\n', '\n    ')}`);
     super(
       [`Cannot obtain "${tool.name}" ${tool.version}`, ...details, `  To continue, ${advice}.`].join('\n'),
     );
     this.tool = tool.name;
+    this.needsInstallation = needsInstallation;
   }
 }
 

@@ -31,6 +31,10 @@ const build = goPackage({
   seconds: 80,
   module: SANDBOX_GO_MODULE,
   binaries: { versitygw: './versitygw' },
+  // Clients for account stores and event queues that the sandbox does not use.
+  unoptimized: ['aws', 'hashicorp', 'nats-io', 'rabbitmq', 'segmentio'].map(
+    (owner) => `github.com/${owner}/...`,
+  ),
   variables: { 'main.version': `v${VERSION}` },
 });
 

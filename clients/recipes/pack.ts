@@ -174,7 +174,12 @@ export async function writeArchive(
     bytes += chunk.length;
   });
   // gzip level 1 shrinks executables nearly as much as level 6, in a third of the time.
-  const written = pipeline(tar, createGzip({ level: 1 }), counting, createWriteStream(to));
+  const written = pipeline(
+    tar,
+    createGzip({ level: 1, chunkSize: 1 << 20 }),
+    counting,
+    createWriteStream(to),
+  );
   const filled = (async () => {
     for (const entry of entries) await writeEntry(tar, entry);
     tar.finalize();

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';

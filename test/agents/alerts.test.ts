@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { alertmanagerConfigFiles } from '../../agents/configs/alerts.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { ALERTMANAGER_FILES } from '../../domain/machines/alerts.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';

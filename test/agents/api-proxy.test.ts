@@ -19,7 +19,7 @@ import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts'
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { until } from '../system/until.ts';
-import { unpackHaproxy } from './haproxy.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { DOMAIN, machineConfig, makeRoot, SERVICE_CIDR } from './machine-fixture.ts';
 
 const SLOTS = ['172.16.0.70', '172.16.0.134', '172.16.0.198'];
@@ -125,12 +125,12 @@ function insideNamespace(): void {
   before(async () => {
     authority = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
     machine.files.write({ path: '/etc/kubernetes/pki/ca.crt', text: authority.certificatePem });
-    const [loader, ...rest] = await unpackHaproxy(folder);
+    const program = await obtainToolByName('haproxy');
     const { text } = apiProxyConfig(machineConfigSchema.parse(config));
     const file = join(folder, 'api-proxy.cfg');
     writeFileSync(file, text.replace('ca-file /', `ca-file ${machine.root}/`));
-    execFileSync(loader, [...rest, '-c', '-f', file]);
-    proxy = spawn(loader, [...rest, '-db', '-f', file], { stdio: 'ignore' });
+    execFileSync(program, ['-c', '-f', file]);
+    proxy = spawn(program, ['-db', '-f', file], { stdio: 'ignore' });
   });
   after(() => {
     proxy.kill('SIGKILL');

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { discoveryMemberHandler } from '../../activities/etcd/member-handlers.ts';

@@ -18,7 +18,7 @@ import { readEtcdPrefixSnapshot } from '../../agents/discovery/snapshot.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import { readRouterInput } from '../../agents/router/input.ts';
 import { haproxyServersMatchConfig, updateHaproxyServers } from '../../agents/router/servers.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { SERVER_CHECK_OPTIONS } from '../../domain/discovery/haproxy-servers.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
 import * as keys from '../../domain/discovery/keys.ts';
@@ -27,7 +27,6 @@ import type { ServiceRoutes } from '../../domain/discovery/values.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { BORDER, type TestDiscovery } from './discovery-fixture.ts';
-import { haproxyProgram } from './haproxy-starter.ts';
 import { instanceAt, INSTANCES, LargeDiscovery, serviceOf, SERVICES } from './large-discovery.ts';
 import { eventually } from './router-fixture.ts';
 
@@ -89,7 +88,7 @@ suite('discovery with 20,000 service instances', { timeout: 170_000 }, () => {
     const render = (routes: ServiceRoutes) =>
       renderHaproxy(routes, settings).replace(SERVER_CHECK_OPTIONS, 'no-check');
     writeFileSync(file, render(services));
-    const program = await haproxyProgram(folder);
+    const program = await obtainToolByName('haproxy');
     const haproxy = new HaproxyProcess(program, master);
     await haproxy.check(file);
     children.push(spawn(program, ['-W', '-f', file, '-S', master], { stdio: 'ignore' }));

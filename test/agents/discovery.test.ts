@@ -7,7 +7,7 @@ import { request } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { after, afterEach, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { RouterConfiguration } from '../../agents/router/configuration.ts';
 import { readServiceRouting } from '../../activities/service/routing.ts';
 import { routerMutations } from '../../activities/service/router-mutations.ts';

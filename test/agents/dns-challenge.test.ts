@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { CreateHostedZoneCommand, ListResourceRecordSetsCommand } from '@aws-sdk/client-route-53';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { generateAcmeAccountKey, orderCertificate } from '../../agents/https/lego.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { renderNameServerFiles } from '../../sandbox/dns/zone-file.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';

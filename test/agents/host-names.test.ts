@@ -11,13 +11,13 @@ import { after, before, test } from 'node:test';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { readRouterHttpsSettings } from '../../agents/router/https.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
 import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { until } from '../system/until.ts';
 import { createServerKeyPair } from './acme-fixture.ts';
-import { unpackHaproxy } from './haproxy.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 
 const PLAIN = 'www.example.test';
@@ -54,8 +54,8 @@ before(async () => {
     ),
   });
   writeFileSync(files.at('/haproxy.cfg'), config);
-  const [program, ...args] = await unpackHaproxy(files.at('/https'));
-  haproxy = spawn(program, [...args, '-db', '-f', files.at('/haproxy.cfg')], { stdio: 'ignore' });
+  const program = await obtainToolByName('haproxy');
+  haproxy = spawn(program, ['-db', '-f', files.at('/haproxy.cfg')], { stdio: 'ignore' });
   await until('HAProxy to route', 30, async () => (await overHttp(PLAIN)) === '200 web', 50);
 });
 after(() => {

@@ -16,7 +16,7 @@ import { openMachineStore } from '../../agents/host/store.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { orderCertificate } from '../../agents/https/lego.ts';
 import { runPublicCertificateAgent, type CertificateAgentOptions } from '../../agents/https/run.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import {
   agentLivenessKey,
   routingDefinitionKey,

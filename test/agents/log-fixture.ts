@@ -5,10 +5,9 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetch } from 'undici';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { LOG_STORE_PORT, LOG_STORE_MACHINE, LOG_INGEST_PORT } from '../../domain/machines/logs.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
-import { haproxyProgram } from './haproxy-starter.ts';
 import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';
 
@@ -47,7 +46,7 @@ export class TestLogs {
   /** @param changes text replacements for the units' commands */
   static async start(changes: Readonly<Record<string, string>> = {}): Promise<TestLogs> {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-logs-'));
-    const haproxy = ['/usr/sbin/haproxy', await haproxyProgram(folder)] as const;
+    const haproxy = ['/usr/sbin/haproxy', await obtainToolByName('haproxy')] as const;
     const ports = [await findFreeLocalPort(), await findFreeLocalPort()];
     const logs = new TestLogs(folder, ports, [...Object.entries(changes), haproxy]);
     mkdirSync(join(folder, 'zonewright-sender'));

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { corefile } from '../../agents/configs/coredns.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runRoutingTableController } from '../../agents/discovery/projector.ts';

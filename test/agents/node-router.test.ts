@@ -12,7 +12,7 @@ import {
   nodeRouterReportKey,
   instanceRegistrationKey,
 } from '../../domain/discovery/keys.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';

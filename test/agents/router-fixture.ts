@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runRoutingTableController } from '../../agents/discovery/projector.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
@@ -19,7 +19,7 @@ import { nodeRouterSettings } from '../../agents/router/node-router.ts';
 import { runRouter } from '../../agents/router/router.ts';
 import { routerReportKey } from '../../domain/discovery/keys.ts';
 import { BORDER, nodeOf, WORKERS, type TestDiscovery, type WorkerName } from './discovery-fixture.ts';
-import { haproxyProgram } from './haproxy-starter.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 export interface BorderOptions {
   readonly instanceId?: string;
@@ -51,7 +51,7 @@ export class TestBorder {
   }
 
   static async start(discovery: TestDiscovery, options: BorderOptions = {}): Promise<TestBorder> {
-    const program = await haproxyProgram(mkdtempSync(join(discovery.folder, 'haproxy-')));
+    const program = await obtainToolByName('haproxy');
     const border = new TestBorder(
       discovery,
       options.httpPort ?? (await findFreeLocalPort()),

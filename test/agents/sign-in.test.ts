@@ -15,7 +15,7 @@ import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { generateAcmeAccountKey } from '../../agents/https/lego.ts';
 import { SignInSecrets } from '../../agents/https/sign-in.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import {
   routingDefinitionKey,
   instanceRegistrationKey,

@@ -16,6 +16,7 @@ import { servicePodSettingsOf } from '../../domain/services/kubernetes/shape.ts'
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
+import { seed as seedOfRun } from '../sampling.ts';
 
 const TEMPLATE = join(import.meta.dirname, '../../examples/images/zone/units/hello@.service');
 const PATH = process.env['PATH'];
@@ -127,7 +128,7 @@ test('a unit runs in its placeholder pod’s network, with the environment and m
 });
 
 test('a generated name or path is refused, or reaches the unit without anything that systemd would interpret', async () => {
-  const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;
+  const seed = Number(seedOfRun);
   const letter = fc.constantFrom(...Array.from('aaaabbbb00--%$"\'\\ \n'));
   const word = fc.string({ unit: letter, minLength: 1, maxLength: 3 });
   const samples = fc.sample(fc.tuple(word, word, fc.option(word, { freq: 2, nil: undefined })), {

@@ -26,7 +26,7 @@ test('progress lines show the number of ready tools, the current step and the es
   at(0, 'kubernetes', PROGRESS_QUEUED, 640);
   at(0, 'moto', 'installing moto from PyPI', 60);
   at(0, 'etcd', 'downloading Go modules', 90);
-  at(59, 'etcd', 'downloading Go modules', 90);
+  at(19, 'etcd', 'downloading Go modules', 90);
   at(60, 'moto', PROGRESS_READY, 60);
   at(60, 'kubernetes', 'building with Go', 640);
   assert.deepEqual(lines, [
@@ -36,8 +36,25 @@ test('progress lines show the number of ready tools, the current step and the es
   ]);
 });
 
-test('a progress line repeats every minute, and an overdue build still shows time left', () => {
+test('a progress line repeats, and an overdue build promises no time', () => {
   const { said: lines, at } = createEstimator();
-  for (let seconds = 0; seconds <= 130; seconds += 5) at(seconds, 'temporal', 'building with Go', 100);
-  assert.deepEqual(lines, Array(3).fill('0 of 1 ready; temporal: building with Go; about a minute left'));
+  for (let seconds = 0; seconds <= 60; seconds += 5) at(seconds, 'temporal', 'building with Go', 100);
+  assert.deepEqual(
+    lines.map((line) => line.split('; ')[2]),
+    [...Array(3).fill('about a minute left'), 'taking longer than usual'],
+  );
+});
+
+test('tools that share the processors each advance more slowly', () => {
+  const { said: lines, at } = createEstimator();
+  for (const seconds of [0, 100]) for (const tool of 'abcdef') at(seconds, tool, 'building', 100);
+  assert.match(lines.at(-1) ?? '', /about 4 minutes left/);
+});
+
+test('a slow first build raises the estimate for the others', () => {
+  const { said: lines, at } = createEstimator();
+  at(0, 'etcd', 'building', 100);
+  at(250, 'etcd', PROGRESS_READY, 100);
+  at(250, 'coredns', 'building', 100);
+  assert.match(lines.at(-1) ?? '', /about 3 minutes left/);
 });

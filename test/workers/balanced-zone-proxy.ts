@@ -14,13 +14,13 @@ import { text } from 'node:stream/consumers';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
-import { unpackHaproxy } from '../agents/haproxy.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { eventually } from '../agents/router-fixture.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
@@ -157,8 +157,8 @@ backend temporal
   server temporal ${temporalAddress} proto h2
 `;
   writeFileSync(join(home, 'haproxy.cfg'), config);
-  const [program, ...args] = await unpackHaproxy(home);
-  stack.adopt(spawn(program, [...args, '-f', join(home, 'haproxy.cfg')], { stdio: 'inherit' }), kill);
+  const program = await obtainToolByName('haproxy');
+  stack.adopt(spawn(program, ['-f', join(home, 'haproxy.cfg')], { stdio: 'inherit' }), kill);
   await eventually(() => callsInFlight(home), 'HAProxy starts');
   return address;
 }

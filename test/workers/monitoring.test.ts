@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';

@@ -1,0 +1,24 @@
+import assert from 'node:assert/strict';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createToolBuildContext } from '../../toolchain/build-context.ts';
+import { unpackPackages, writeDebianSources } from '../../toolchain/debian-archive.ts';
+import { haproxy } from '../../toolchain/haproxy.ts';
+
+const skip = !existsSync('/usr/bin/apt-get') && 'needs apt';
+
+test(
+  "Debian 12's packages are unpacked with keys from the host's own archive, as on Ubuntu",
+  { skip },
+  async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), 'zonewright-archive-'));
+    t.after(() => rmSync(folder, { recursive: true }));
+    process.env['ZONEWRIGHT_CACHE'] = folder;
+    const { context, close } = createToolBuildContext(haproxy, { onProgress: () => {} }, assert.fail);
+    t.after(close);
+    await unpackPackages(['base-files'], join(folder, 'root'), context, await writeDebianSources(context));
+    assert.match(readFileSync(join(folder, 'root/etc/debian_version'), 'utf8'), /^12\./);
+  },
+);

@@ -1,0 +1,118 @@
+/**
+ * Downloads and unpacks packages without root and without installing them. apt keeps its state in zonewright's cache, and
+ * verifies the archive's signature as usual.
+ */
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { cacheRoot } from './cache-folder.ts';
+import { DebianError } from './debian.ts';
+import { withLock } from './lock.ts';
+import type { BuildContext } from './tool.ts';
+
+export const DEBIAN_SUITE = 'bookworm';
+
+const KEYRING = 'usr/share/keyrings/debian-archive-keyring.gpg';
+const HOST_SOURCES = ['/etc/apt/sources.list.d/debian.sources', '/etc/apt/sources.list'];
+/** Settings that are about the host's own packages. Its hooks also need root. */
+const IGNORED_SETTINGS = [
+  'APT::Default-Release',
+  'APT::Update::Pre-Invoke',
+  'APT::Update::Post-Invoke',
+  'APT::Update::Post-Invoke-Success',
+  'APT::Architectures',
+];
+
+/** The file with the host's apt sources, if the host runs `DEBIAN_SUITE` and gets its packages from a mirror. */
+export function hostSourcesOfSuite(): string | undefined {
+  const read = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
+  if (!read('/etc/os-release').includes(`VERSION_CODENAME=${DEBIAN_SUITE}`)) return undefined;
+  return HOST_SOURCES.find((file) => /^(deb|URIs:) /m.test(read(file)) && !/^deb cdrom:/m.test(read(file)));
+}
+
+/** Unpacks packages of `DEBIAN_SUITE` and all their dependencies into the folder `to`. */
+export async function unpackDebianPackages(
+  packages: readonly string[],
+  to: string,
+  context: BuildContext,
+): Promise<void> {
+  await unpackPackages(packages, to, context, hostSourcesOfSuite() ?? (await writeDebianSources(context)));
+}
+
+/** Writes apt sources for `DEBIAN_SUITE` on another distribution, such as Ubuntu, whose own archive has Debian's keys. */
+export async function writeDebianSources(context: BuildContext): Promise<string> {
+  const folder = join(cacheRoot(), 'apt/keyring');
+  const file = join(folder, 'debian.list');
+  const write = async (): Promise<void> => {
+    if (existsSync(file)) return;
+    await unpackPackages(['debian-archive-keyring'], folder, context);
+    const archive = `deb [signed-by=${join(folder, KEYRING)}] http://deb.debian.org/debian`;
+    writeFileSync(
+      file,
+      `${archive} ${DEBIAN_SUITE} main\n${archive}-security ${DEBIAN_SUITE}-security main\n`,
+    );
+  };
+  await withLock(`${folder}.lock`, write, { signal: context.signal });
+  return file;
+}
+
+/**
+ * Unpacks packages and all their dependencies into the folder `to`.
+ *
+ * @param sources a file of apt sources; default: all of the host's
+ * @throws {DebianError} if the host has no apt-get
+ */
+export async function unpackPackages(
+  packages: readonly string[],
+  to: string,
+  context: BuildContext,
+  sources?: string,
+): Promise<void> {
+  if (!existsSync('/usr/bin/apt-get'))
+    throw new DebianError(`this computer has no apt-get to download ${packages.join(' ')}`);
+  const state = join(cacheRoot(), 'apt', sources === undefined ? 'host' : DEBIAN_SUITE);
+  const archives = join(state, 'archives');
+  const unpack = async (): Promise<void> => {
+    rmSync(archives, { recursive: true, force: true });
+    for (const folder of [to, join(archives, 'partial'), join(state, 'lists/partial')])
+      mkdirSync(folder, { recursive: true });
+    const options = ['--yes', '--config-file', writeAptSettings(state, sources)];
+    const message = `unpacking ${packages.join(', ')}`;
+    await context.run('apt-get', [...options, 'update'], { message });
+    await context.run('apt-get', [
+      ...options,
+      'install',
+      '--download-only',
+      '--no-install-recommends',
+      ...packages,
+    ]);
+    for (const file of globSync('*.deb', { cwd: archives }))
+      await context.run('dpkg-deb', ['--extract', join(archives, file), to]);
+    rmSync(archives, { recursive: true });
+  };
+  await withLock(`${state}.lock`, unpack, { signal: context.signal });
+}
+
+/** The host's other settings, such as its proxy, still apply. */
+function writeAptSettings(state: string, sources: string | undefined): string {
+  const [file, status, none] = [join(state, 'apt.conf'), join(state, 'status'), '/dev/null'];
+  const settings = {
+    'Dir::State': state,
+    'Dir::State::status': status,
+    'Dir::Cache': state,
+    'Dir::Cache::pkgcache': 'pkgcache.bin',
+    'Dir::Etc::Preferences': none,
+    'Dir::Etc::PreferencesParts': none,
+    'Acquire::Languages': 'none',
+    'Acquire::Retries': '3',
+    // Root's apt would switch to a user that cannot read the cache.
+    'APT::Sandbox::User': 'root',
+    ...(sources !== undefined && { 'Dir::Etc::SourceList': sources, 'Dir::Etc::SourceParts': none }),
+  };
+  const lines = [
+    ...IGNORED_SETTINGS.map((name) => `#clear ${name};\n`),
+    ...Object.entries(settings).map(([name, value]) => `${name} "${value}";\n`),
+  ];
+  writeFileSync(status, '');
+  writeFileSync(file, lines.join(''));
+  return file;
+}
