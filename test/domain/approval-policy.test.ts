@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { controlRefusal, mayApproveOwnPlan, startRefusal } from '../../domain/approvals/decisions.ts';
-import { isPermitted, needsSecondPerson } from '../../domain/approvals/permissions.ts';
+import { approversOf, isPermitted, needsSecondPerson } from '../../domain/approvals/permissions.ts';
 import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
 import { scopeOf } from '../../domain/approvals/scope.ts';
 import { contextSchema } from '../../domain/context.ts';
@@ -156,4 +156,11 @@ test("the manual's example is a valid policy", () => {
   const example = parseYaml(/```yaml\n([^`]*)```/.exec(page)?.[1] ?? '', 'the example', contextSchema);
   const { approvals, people } = example as Record<string, unknown>;
   assert.ok(needsSecondPerson(load(approvals, people), destroy('zone03')));
+});
+
+test('a user who starts an operation from Slack is not its second person', () => {
+  const policy = load({ rules: [everything('alice', 'bob')], secondPerson, slack });
+  for (const starter of ['alice', 'slack:UALICE'])
+    assert.deepEqual(approversOf(policy, destroy('zone03'), starter), ['bob']);
+  assert.deepEqual(approversOf(policy, destroy('zone04'), 'slack:UALICE'), ['alice', 'bob']);
 });

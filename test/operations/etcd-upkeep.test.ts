@@ -21,7 +21,7 @@ import { activeZone } from '../decisions/zones.ts';
 import { threeMembers } from '../domain/etcd-usage-fixture.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
 import { createZoneQueries } from '../../activities/zone.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { ClusterHealth } from '../../domain/zone/state/health.ts';
 
 const QUOTA = 24 * MEBIBYTE;

@@ -10,7 +10,7 @@ import { after, before, suite, test } from 'node:test';
 import { fetchHttps } from '../agents/acme-fixture.ts';
 import { Browser } from '../agents/browser.ts';
 import { zonewright } from '../cli/cli.ts';
-import { good, keysBelow, run, until } from '../system/cli.ts';
+import { good, keysBelow, operations, run, until } from '../system/cli.ts';
 import { inside, kubectl, machinesOf } from '../system/machines.ts';
 import { InternetServices } from './internet-services.ts';
 import { OwnZone } from './own-zone.ts';
@@ -167,10 +167,15 @@ suite('changing the settings of a running zone', { timeout: 2_400_000 }, () => {
     const aborted = await update;
     const director = (await instances())['director-1'] ?? assert.fail(aborted.stderr);
     const rest = await plan({});
+    const ended = (await operations('--zone', name)).find(({ id }) => id === `update-${name}`);
 
     await zone.update({});
     assert.notEqual(aborted.code, 0);
-    assert.match(rest, /an earlier update of the settings is unfinished/);
+    assert.equal(ended?.state, 'aborted');
+    assert.match(
+      rest,
+      /an earlier update of the settings is unfinished.*deleted from the cluster: ConfigMap dropped/s,
+    );
     assert.equal((await instances())['director-1'], director);
     const border = await zone.machine('border-0');
     await until('Prometheus to scrape all three machines', 90, async () => {
