@@ -1,96 +1,112 @@
 /**
  * The runner behind `npm test` and `npm run gate`. docs/testing.md describes its options.
  *
- * Tests read `ZONEWRIGHT_SEED` (what to sample), `ZONEWRIGHT_EXHAUSTIVE=1` (do not sample) and
- * `ZONEWRIGHT_SANDBOX_HOME` (the sandbox that they share).
+ * Tests read their seed (see `sampling.ts`), `ZONEWRIGHT_EXHAUSTIVE=1` (do not sample) and `ZONEWRIGHT_SANDBOX_HOME` (the
+ * sandbox that they share).
  */
 import { availableParallelism } from 'node:os';
 import { dirname, relative } from 'node:path';
-import { parseArgs } from 'node:util';
 import { resetAwsEnvironment } from './aws-environment.ts';
-import { artifactPath, readCheckout, writeResults, type RunRecord } from './runner/artifacts.ts';
-import { findTests, selectTests, STAGES, type Suite, type TestFile } from './runner/files.ts';
+import { readCheckout } from './runner/artifacts.ts';
+import { findTests, selectTests, STAGES, type TestFile } from './runner/files.ts';
+import { parseOptions, type Options } from './runner/options.ts';
 import { addTotals, formatTotals, ZERO_TOTALS, planLines, stepLine, summaryLines } from './runner/report.ts';
-import { obtainTools, skippedWithoutRoot } from './runner/requirements.ts';
-import { skippedFile, type FileResult } from './runner/run-file.ts';
+import { isQuick, obtainTools, skippedWithoutRoot } from './runner/requirements.ts';
 import { runFiles } from './runner/run-files.ts';
+import { minutesOf, shardOf } from './runner/schedule.ts';
 import { withSharedSandbox } from './runner/shared-sandbox.ts';
+import { TestRun } from './runner/test-run.ts';
 
 const MINUTE = 60_000;
-/** One more than there are processors, because many unit tests wait for timers. */
-const PARALLEL_UNIT_TESTS = availableParallelism() + 1;
+/** One more than there are processors, because many unit tests wait for timers. Each can take a gigabyte of memory. */
+const PARALLEL_UNIT_TESTS = Math.min(availableParallelism() + 1, 8);
 const FAILURE = { passed: 0, failed: 1, skipped: 0 };
 const root = dirname(import.meta.dirname);
 const print = (text: string): void => console.log(text);
 
-async function main(): Promise<number> {
-  const { values, positionals: filters } = parseArgs({
-    options: {
-      gate: { type: 'boolean', default: false },
-      exhaustive: { type: 'boolean', default: false },
-      all: { type: 'boolean', default: false },
-      plan: { type: 'boolean', default: false },
-      seed: { type: 'string' },
-    },
-    allowPositionals: true,
-  });
-  const suite: Suite = values.exhaustive ? 'exhaustive' : values.gate ? 'gate' : values.all ? 'all' : 'test';
-  const files = selectTests(findTests(root), suite, filters);
+async function main(options: Options): Promise<number> {
+  const { suite, filters, shard } = options;
+  const selected = selectTests(findTests(root), suite, filters).filter(
+    (file) => suite !== 'quick' || isQuick(root, file),
+  );
+  const files = shardOf(selected, shard.index, shard.count);
   if (files.length === 0) {
     print(`No test matches ${JSON.stringify(filters)}\n${formatTotals(ZERO_TOTALS)}`);
     return 1;
   }
-  if (values.plan) {
-    print(planLines(files, PARALLEL_UNIT_TESTS).join('\n'));
-    if (suite === 'exhaustive')
-      print('The estimates are for sampled runs. An exhaustive run takes several times as long.');
-    return 0;
-  }
+  const run = new TestRun(root, options, files);
+  if (options.resume)
+    print(`resuming the run of ${run.record.startedAt}: ${run.results.size} files have passed`);
+  if (options.plan) return printPlan(run, options);
 
-  const seed = values.seed ?? process.env['ZONEWRIGHT_SEED'] ?? String(Math.floor(Math.random() * 2 ** 31));
-  process.env['ZONEWRIGHT_SEED'] = seed;
+  process.env['ZONEWRIGHT_SEED'] = run.record.seed;
   if (suite === 'exhaustive') process.env['ZONEWRIGHT_EXHAUSTIVE'] = '1';
   resetAwsEnvironment();
-  print(`seed ${seed}${suite === 'exhaustive' ? ', exhaustive: nothing is sampled' : ''}`);
-
-  const isGate = suite === 'gate' || suite === 'exhaustive';
-  const resultsFile = artifactPath(isGate ? 'gate.json' : 'test.json');
-  const startedAt = new Date().toISOString();
-  const run: RunRecord = { suite, seed, filters, ...readCheckout(root), startedAt, finishedAt: null };
-  const results = new Map<string, FileResult>();
-  const onResult = (path: string, result: FileResult): void => {
-    results.set(path, result);
-    writeResults(resultsFile, run, results);
-  };
-  writeResults(resultsFile, run, results);
-
+  print(`seed ${run.record.seed}${suite === 'exhaustive' ? ', exhaustive: nothing is sampled' : ''}`);
   const isRoot = process.getuid?.() === 0;
-  if (!isRoot)
-    for (const [path, reason] of await skippedWithoutRoot(root, files)) onResult(path, skippedFile(reason));
-  const runnable = files.filter(({ path }) => !results.has(path));
-  if (!(await toolchainStep(runnable, isRoot))) {
+  run.skip(isRoot ? new Map() : skippedWithoutRoot(run.pending()));
+  const batches = run.batches();
+  if (
+    suite !== 'quick' &&
+    !(await toolchainStep(
+      run,
+      batches.flatMap((batch) => batch.files),
+      isRoot,
+    ))
+  ) {
     print(formatTotals(FAILURE));
     return 1;
   }
-  await runStages(runnable, suite, onResult);
+  for (const batch of batches) {
+    if (batch.reason !== undefined) print(`\n${batch.files.length} files ${batch.reason}`);
+    await runStages(run, batch.files, options);
+  }
+  return finish(run, options);
+}
 
-  writeResults(resultsFile, { ...run, finishedAt: new Date().toISOString() }, results);
-  let totals = [...results.values()].reduce(addTotals, ZERO_TOTALS);
-  print(summaryLines(results).join('\n'));
-  if (isGate && filters.length === 0 && readCheckout(root).commit !== run.commit) {
-    print(`FAIL the gate must run on one commit, but the checkout has moved from ${run.commit}`);
+function printPlan(run: TestRun, { suite }: Options): number {
+  const batches = run.batches();
+  for (const { reason, files } of batches)
+    print([...(reason ? [`\nFiles ${reason}:`] : []), ...planLines(files, PARALLEL_UNIT_TESTS)].join('\n'));
+  printLeftOut(run.pending().filter((file) => !batches.some(({ files }) => files.includes(file))));
+  if (suite === 'exhaustive')
+    print('The estimates are for sampled runs. An exhaustive run takes several times as long.');
+  return 0;
+}
+
+function printLeftOut(files: readonly TestFile[]): void {
+  if (files.length === 0) return;
+  const minutes = Math.ceil(files.reduce((sum, file) => sum + minutesOf(file), 0));
+  print(`\nThe budget leaves out ${files.length} files, about ${minutes} minutes; --resume runs them:`);
+  for (const { path } of files) print(`  ${path}`);
+}
+
+function finish(run: TestRun, { suite, filters }: Options): number {
+  run.finish();
+  let totals = [...run.results.values()].reduce(addTotals, ZERO_TOTALS);
+  printLeftOut(run.pending());
+  print(summaryLines(run.results).join('\n'));
+  const { commit, earlierCommits = [], seed } = run.record;
+  if (earlierCommits.length > 0) print(`Some files passed on earlier commits: ${earlierCommits.join(', ')}`);
+  if (
+    (suite === 'gate' || suite === 'exhaustive') &&
+    filters.length === 0 &&
+    readCheckout(root).commit !== commit
+  ) {
+    print(`FAIL the gate must run on one commit, but the checkout has moved from ${commit}`);
     totals = addTotals(totals, FAILURE);
   }
-  const minutes = ((Date.now() - Date.parse(startedAt)) / MINUTE).toFixed(1);
-  print(`seed ${seed}, ${minutes} minutes, results in ${relative(root, resultsFile)}`);
+  print(
+    `seed ${seed}, ${(performance.now() / MINUTE).toFixed(1)} minutes, results in ${relative(root, run.resultsFile)}`,
+  );
   print(formatTotals(totals));
   return totals.failed > 0 || totals.passed === 0 ? 1 : 0;
 }
 
-async function toolchainStep(files: readonly TestFile[], isRoot: boolean): Promise<boolean> {
+async function toolchainStep(run: TestRun, files: readonly TestFile[], isRoot: boolean): Promise<boolean> {
   const began = performance.now();
   try {
-    await obtainTools(root, files, { isRoot, print });
+    run.skip(await obtainTools(root, files, { isRoot, print }));
   } catch (error) {
     print(stepLine(false, 'toolchain', performance.now() - began));
     print(error instanceof Error ? error.message : String(error));
@@ -101,13 +117,20 @@ async function toolchainStep(files: readonly TestFile[], isRoot: boolean): Promi
 }
 
 async function runStages(
+  run: TestRun,
   files: readonly TestFile[],
-  suite: Suite,
-  onResult: (path: string, result: FileResult) => void,
+  { suite, budget }: Options,
 ): Promise<void> {
-  const inStage = (stage: string) => files.filter((file) => file.stage === stage);
+  const inStage = (stage: string) =>
+    files.filter((file) => file.stage === stage && !run.results.has(file.path));
   const isExhaustive = suite === 'exhaustive';
-  const common = { root, print, onResult };
+  const common = {
+    root,
+    print,
+    onResult: run.add,
+    seedOf: run.seedOf,
+    mayStart: (file: TestFile) => performance.now() / MINUTE + minutesOf(file) <= budget,
+  };
   await runFiles(inStage('unit'), {
     ...common,
     concurrency: PARALLEL_UNIT_TESTS,
@@ -130,4 +153,9 @@ async function runStages(
   });
 }
 
-process.exit(await main());
+try {
+  process.exit(await main(parseOptions(process.argv.slice(2))));
+} catch (error) {
+  console.error(`error: ${error instanceof Error ? error.message : String(error)}`);
+  process.exit(2);
+}

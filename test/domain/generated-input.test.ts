@@ -27,10 +27,11 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { isExhaustive } from '../sampling.ts';
 import { someWorkers } from './workers.ts';
 import { zoneFacts } from './zone-fixtures.ts';
+import { seed as seedOfRun } from '../sampling.ts';
 
 const settings = {
   numRuns: isExhaustive ? 10_000 : 200,
-  seed: Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000),
+  seed: Number(seedOfRun),
 };
 const examples = join(import.meta.dirname, '../../examples');
 const example = (file: string): unknown => parseYaml(readFileSync(join(examples, file)), file);

@@ -20,6 +20,7 @@ import {
   type Step,
   type World,
 } from './keeper/model.ts';
+import { seed as seedOfRun } from '../sampling.ts';
 
 const RULES: Rules = {
   next: nextLockState,
@@ -80,7 +81,7 @@ function seededRandom(seed: number): () => number {
   };
 }
 
-const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000);
+const seed = Number(seedOfRun);
 
 suite('two operations never mutate the same scope at once', () => {
   const explore = (zone: Zone, faults: number, depth: number) =>

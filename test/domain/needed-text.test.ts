@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'node:test';
 import { requiredSubstrings } from '../../domain/logs/required-text.ts';
+import { seed as seedOfRun } from '../sampling.ts';
 
 const cases: readonly (readonly [pattern: string, needed: readonly (readonly string[])[]])[] = [
   ['order [0-9]*99999 .*(refused|paid)', [['order '], ['99999 '], ['refused', 'paid']]],
@@ -52,7 +53,7 @@ test('the required text never excludes a matching line, for random patterns', ()
       matched++;
       for (const either of requiredSubstrings(text)) assert.ok(either.some((one) => words.includes(one)));
     }),
-    { numRuns: 5_000, seed: Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000) },
+    { numRuns: 5_000, seed: Number(seedOfRun) },
   );
   assert.ok(matched > 500);
 });

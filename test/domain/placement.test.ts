@@ -9,10 +9,11 @@ import {
 } from '../../domain/services/plan/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
 import { isExhaustive } from '../sampling.ts';
+import { seed as seedOfRun } from '../sampling.ts';
 
 const settings = {
   numRuns: isExhaustive ? 50_000 : 1_500,
-  seed: Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000),
+  seed: Number(seedOfRun),
 };
 
 const worker = (slot: number, availabilityZone = `az-${slot % 3}`): WorkerNode => ({

@@ -23,8 +23,9 @@ import {
   serviceSpecWarnings,
 } from '../../domain/services/kubernetes/shape.ts';
 import { someWorkers } from './workers.ts';
+import { seed as seedOfRun } from '../sampling.ts';
 
-const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;
+const seed = Number(seedOfRun);
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-values-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
 

@@ -1,16 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync } from 'node:fs';
+import { join, relative } from 'node:path';
 
 export const CHECKOUT: string = join(import.meta.dirname, '../..');
 
+/** What `.gitignore` lists, and git's own folder. A downloaded copy has no repository to ask. */
+const IGNORED = /^(\.git|dist|test-results|secrets)$|(^|\/)(node_modules|\.zonewright|\.env|[^/]*\.log)$/;
+
 /** Copies the files that a clone would have if all changes were committed. */
 export function copyCheckout(target: string): void {
-  const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
-  const files = execFileSync('git', args, { cwd: CHECKOUT, encoding: 'utf8' }).split('\0');
-  for (const file of files) {
-    if (file !== '' && existsSync(join(CHECKOUT, file))) cpSync(join(CHECKOUT, file), join(target, file));
-  }
+  cpSync(CHECKOUT, target, { recursive: true, filter: (path) => !IGNORED.test(relative(CHECKOUT, path)) });
 }
 
 /** Runs `npm pack` in a copy of the checkout, and returns the path of the tarball. */

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { haproxyProgram } from '../agents/haproxy-starter.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { skipWithout } from '../optional-tools.ts';
 
@@ -62,5 +61,5 @@ test("HAProxy accepts the configuration that exposes the etcd members' metrics",
   t.after(() => rmSync(folder, { recursive: true }));
   const config = join(root, 'examples/images/zone/files/monitoring/members.cfg');
   const env = { ZW_PRIVATE_IP: '127.0.0.1' };
-  await runCommand(await haproxyProgram(folder), ['-c', '-f', config], { env });
+  await runCommand(await obtainToolByName('haproxy'), ['-c', '-f', config], { env });
 });

@@ -196,7 +196,7 @@ test('a file needs the tools of its fixtures, and npm test none that only the ga
 
 test('without root, the files that need it are skipped and the others run', async () => {
   const files = filesOf('test', 'domain/plan.test', 'sandbox/load', 'agents/alerts', 'zone/logs');
-  assert.deepEqual(Object.fromEntries(await skippedWithoutRoot(checkout, files)), {
+  assert.deepEqual(Object.fromEntries(skippedWithoutRoot(files)), {
     'test/agents/alerts.test.ts': 'needs root',
     'test/zone/logs.test.ts': 'needs root',
   });

@@ -37,6 +37,10 @@ export interface RunRecord extends Checkout {
   readonly startedAt: string;
   /** Null if the run is in progress or was interrupted. */
   readonly finishedAt: string | null;
+  /** The other commits on which files of a resumed run passed. */
+  readonly earlierCommits?: readonly string[];
+  /** The files that did not fit into the budget. */
+  readonly leftOut?: readonly string[];
 }
 
 export function writeResults(path: string, run: RunRecord, results: ReadonlyMap<string, FileResult>): void {

@@ -10,8 +10,8 @@ import { GATE_FILES } from './gate-files.ts';
 export const STAGES = ['unit', 'sandbox', 'shared zone', 'own zone', 'alone'] as const;
 export type Stage = (typeof STAGES)[number];
 
-/** `test` is `npm test`, `all` adds the gate's unit tests to it, and `exhaustive` is every file without sampling. */
-export type Suite = 'test' | 'all' | 'gate' | 'exhaustive';
+/** `test` is `npm test`, `quick` a part of it, `all` adds the gate's unit tests to it, and `exhaustive` is every file without sampling. */
+export type Suite = 'quick' | 'test' | 'all' | 'gate' | 'exhaustive';
 
 export interface TestFile {
   /** Relative to the checkout, with forward slashes. */
@@ -23,8 +23,8 @@ export interface TestFile {
 
 /** The stage of a file that is not listed for the gate: the first match, or else `unit`. Also the order in a stage. */
 const STAGE_BY_PATH: readonly (readonly [RegExp, Stage])[] = [
-  // It starts a sandbox of its own.
-  [/^test\/system\/demo\.test\.ts$/, 'alone'],
+  // Each starts a sandbox of its own.
+  [/^test\/system\/(light-)?demo\.test\.ts$/, 'alone'],
   [/^test\/sandbox\/(?!aws-)/, 'sandbox'],
   [/^test\/operations\//, 'sandbox'],
   [/^test\/system\//, 'sandbox'],
@@ -57,6 +57,7 @@ export function selectTests(
   return files.filter(({ stage, gateMinutes }) => {
     const isGateFile = gateMinutes !== undefined;
     switch (suite) {
+      case 'quick':
       case 'test':
         return !isGateFile;
       case 'all':

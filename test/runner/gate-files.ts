@@ -1,8 +1,8 @@
 /**
  * The files that `npm run gate` runs, by stage. Every other test file runs in `npm test`.
  *
- * The numbers are measured minutes on two cores with tools cached, for a sampled run. They feed `--plan` and
- * nothing else; `test-results/gate.json` has the times of a real run to correct them with.
+ * The numbers are measured minutes on two cores with tools cached, for a sampled run. They feed `--plan`,
+ * `--shard` and `--budget`; `test-results/gate.json` has the times of a real run to correct them with.
  */
 export const GATE_FILES = {
   unit: {
@@ -46,30 +46,16 @@ export const GATE_FILES = {
     'test/cli/op-index.test.ts': 1.2,
     'test/cli/op-progress.test.ts': 1,
     'test/cli/op-records.test.ts': 1.1,
-    'test/cli/op-text.test.ts': 0.3,
     'test/cli/op.test.ts': 1,
     'test/cli/pki-issue-servers.test.ts': 0.1,
     'test/cli/schedules.test.ts': 0.4,
     'test/cli/restore-objects.test.ts': 2.3,
-    'test/cli/temporal-setup.test.ts': 0.1,
     'test/cli/temporal-ui.test.ts': 1.3,
     'test/cli/zone-show.test.ts': 0.8,
     'test/payloads/encryption.test.ts': 3,
     'test/decisions/bounded.test.ts': 1.6,
-    'test/replay/heap.test.ts': 0.2,
-    'test/workflows/long-lock-queue.test.ts': 0.2,
-    'test/decisions/encrypt-secrets.test.ts': 0.4,
-    'test/decisions/rotate-keys.test.ts': 0.7,
     'test/activities/rotation.test.ts': 0.7,
-    'test/decisions/node-replace.test.ts': 0.4,
-    'test/decisions/promote-zone.test.ts': 0.2,
-    'test/decisions/recover-zone.test.ts': 0.6,
-    'test/decisions/recovery-drill.test.ts': 0.9,
     'test/decisions/scale.test.ts': 0.9,
-    'test/decisions/update-zone.test.ts': 0.6,
-    'test/decisions/upgrade-kubernetes.test.ts': 0.6,
-    'test/decisions/upgrade-zone.test.ts': 1.7,
-    'test/domain/keeper-simulation.test.ts': 0.5,
     'test/domain/pki-lint.test.ts': 0.1,
     'test/library/client.test.ts': 1.2,
     'test/library/types.test.ts': 0.9,
@@ -83,18 +69,16 @@ export const GATE_FILES = {
     'test/services/strategy.test.ts': 1.5,
     'test/slack/approvals.test.ts': 1.1,
     'test/workers/hand-written-inputs.test.ts': 0.8,
-    'test/slack/second-person.test.ts': 0.4,
     'test/slack/workflows.test.ts': 1,
+    'test/toolchain/debian-archive.test.ts': 0.4,
     'test/workers/heartbeats.test.ts': 1,
     'test/workers/monitoring.test.ts': 1,
     'test/workers/tracing.test.ts': 0.5,
     'test/workers/version.test.ts': 1.9,
     'test/workers/zone-proxy-balancer.test.ts': 0.4,
-    'test/workflows/hand-written-input.test.ts': 0.2,
     'test/workflows/temporal-loss.test.ts': 1.7,
     'test/workflows/operation-server.test.ts': 0.7,
     'test/workflows/operation-signals.test.ts': 1.4,
-    'test/workflows/operation-waits.test.ts': 0.2,
   },
   // In this order: story expects a new sandbox, and bakes the image that the others use.
   sandbox: {
@@ -170,7 +154,9 @@ export const GATE_FILES = {
     'test/system/tutorial.test.ts': 4.5,
     'test/system/real-kernel.test.ts': 20.1,
     'test/system/upgrade-from-0.2.0.test.ts': 15.2,
-    'test/system/upgrade-from-0.3.0.test.ts': 12,
+    'test/system/upgrade-from-0.3.0.test.ts': 8,
+    'test/system/stock-host.test.ts': 25,
+    'test/system/container-demo.test.ts': 4,
     'test/operations/hostile.test.ts': 2.6,
   },
 } as const satisfies Record<string, Readonly<Record<string, number>>>;

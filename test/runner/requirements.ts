@@ -1,6 +1,5 @@
 /** Determines whether test files need root, and which tools they need. */
-import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import {
@@ -8,18 +7,21 @@ import {
   obtainOptionalTool,
   OPTIONAL_TOOLS,
   createProgressEstimator,
-  getToolStatuses,
+  obtainToolByName,
+  ToolUnavailableError,
+  type ObtainOptions,
   TOOLS,
   type ToolName,
 } from '../../toolchain/index.ts';
-import { absolute, type TestFile } from './files.ts';
+import type { TestFile } from './files.ts';
+import { readWithFixtures } from './inputs.ts';
 
 /** Unit tests that create namespaces. */
 const UNIT_TESTS_WITH_ROOT =
   /^test\/agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)\.test\.ts$/;
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
-  /^test\/(sandbox\/(kernel-limits|load|metadata)|services\/hollow|system\/(bad-input|temporal-cluster))\.test\.ts$/;
+  /^test\/(sandbox\/(kernel-limits|load|metadata)|services\/hollow|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;
 
 const SANDBOX_TOOLS = [
   'debian-packages',
@@ -30,8 +32,6 @@ const SANDBOX_TOOLS = [
   'coredns',
   'unbound',
 ] as const;
-/** Only root can obtain these. */
-const ROOT_TOOLS: readonly ToolName[] = ['base-root', 'debian-packages'];
 
 const needsRoot = ({ path, stage }: TestFile): boolean =>
   stage === 'unit' ? UNIT_TESTS_WITH_ROOT.test(path) : !OTHERS_WITHOUT_ROOT.test(path);
@@ -45,17 +45,8 @@ export function toolsOf(root: string, file: TestFile): ToolName[] {
   // These test the toolchain itself, and name tools that they never run.
   if (file.path.startsWith('test/toolchain/')) return [];
   const tools = new Set<ToolName>(usesSandbox(file) ? SANDBOX_TOOLS : []);
-  const isFixture = (path: string) =>
-    ['test/', 'docs/pictures/'].some((folder) => path.startsWith(join(root, folder))) &&
-    !path.startsWith(join(root, 'test/runner/')) &&
-    existsSync(path);
-  const sources = new Set([absolute(root, file)]);
-  for (const source of sources) {
-    const text = readFileSync(source, 'utf8');
-    for (const [, imported = ''] of text.matchAll(/ from '(\.[^']+\.ts)';$/gm)) {
-      const path = join(dirname(source), imported);
-      if (isFixture(path)) sources.add(path);
-    }
+  const texts = [...readWithFixtures(root, file.path).values()];
+  for (const text of texts) {
     if (
       !/^import \{[^}]*\b(obtain(ToolByName|AllTools|OptionalTool)|skipWithout\w*)\b[^}]*\} from/m.test(text)
     )
@@ -63,41 +54,64 @@ export function toolsOf(root: string, file: TestFile): ToolName[] {
     for (const [, word = ''] of text.matchAll(/'([\w-]+)'/g))
       if (Object.hasOwn(TOOLS, word)) tools.add(word as ToolName);
   }
+  // One fixture starts both kinds of Temporal server, and only this one needs Java.
+  if (
+    !texts.some(
+      (text) => !text.includes('function skippingServer') && /skippingServer|ToyRuntime\.open\b/.test(text),
+    )
+  )
+    tools.delete('temporal-test-server');
   return [...tools];
 }
 
+/** Folders of mostly pure tests. */
+const QUICK_FOLDERS = /^test\/(connections|domain|replay)\//;
+
+/** Whether `--quick` runs the file: it takes seconds, and needs no program but Node. */
+export const isQuick = (root: string, file: TestFile): boolean =>
+  QUICK_FOLDERS.test(file.path) &&
+  toolsOf(root, file).length === 0 &&
+  [...readWithFixtures(root, file.path).values()].every((text) => !text.includes('node:child_process'));
+
 /** The files that a user other than root cannot run, each with the reason. */
-export async function skippedWithoutRoot(
-  root: string,
-  files: readonly TestFile[],
-): Promise<Map<string, string>> {
-  const missing = (await getToolStatuses()).filter(
-    ({ name, located }) => ROOT_TOOLS.includes(name) && !located,
-  );
-  const skipped = new Map<string, string>();
-  for (const file of files) {
-    const tool = missing.find(({ name }) => toolsOf(root, file).includes(name));
-    if (needsRoot(file)) skipped.set(file.path, 'needs root');
-    else if (tool) skipped.set(file.path, `needs root to obtain the tool ${tool.name}`);
-  }
-  return skipped;
+export const skippedWithoutRoot = (files: readonly TestFile[]): Map<string, string> =>
+  new Map(files.filter(needsRoot).map(({ path }) => [path, 'needs root']));
+
+/** Obtains tools without root. Returns the reason for each tool that needs a package which only root could install. */
+async function obtainAsUser(
+  names: readonly ToolName[],
+  options: ObtainOptions,
+): Promise<Map<ToolName, string>> {
+  const missing = new Map<ToolName, string>();
+  const obtain = (name: ToolName) =>
+    obtainToolByName(name, options).catch((error: unknown) => {
+      if (!(error instanceof ToolUnavailableError && error.needsInstallation)) throw error;
+      missing.set(
+        name,
+        `needs the tool ${name}: ${/Debian: (.*)/.exec(error.message)?.[1] ?? error.message}`,
+      );
+    });
+  await Promise.all(names.map(obtain));
+  return missing;
 }
 
 /**
  * Obtains the tools of these files before they run, so that no test spends its time limit on a download or a build.
- * @throws when a tool that is not optional cannot be obtained
+ * @returns the files that cannot run without root, each with the reason
+ * @throws when a tool that is not optional cannot be obtained for any other reason
  */
 export async function obtainTools(
   root: string,
   files: readonly TestFile[],
   { isRoot, print }: { readonly isRoot: boolean; readonly print: (text: string) => void },
-): Promise<void> {
-  const names = [...new Set(files.flatMap((file) => toolsOf(root, file)))];
+): Promise<Map<string, string>> {
+  const needs = files.flatMap((file) => toolsOf(root, file).map((name) => ({ name, path: file.path })));
+  const names = [...new Set(needs.map(({ name }) => name))];
   const required = names.filter((name) => !OPTIONAL_TOOLS.includes(name));
-  // curl, openssl and the like, which tests call by name.
-  if (isRoot) required.push('test-packages');
   const onProgress = createProgressEstimator((line) => print(`tools: ${line}`));
-  await obtainAllTools(required, { onProgress });
+  // test-packages has curl, openssl and the like, which tests call by name.
+  if (isRoot) await obtainAllTools([...required, 'test-packages'], { onProgress });
+  const missing = isRoot ? new Map<ToolName, string>() : await obtainAsUser(required, { onProgress });
   if (files.some(usesSandbox))
     await prefetchRecipeTools(await readZoneSpec(join(root, 'test/zone/zone.yaml')), onProgress);
   for (const name of names.filter((one) => OPTIONAL_TOOLS.includes(one))) {
@@ -105,4 +119,7 @@ export async function obtainTools(
     if ('unavailable' in tool)
       print(`tools: the tests that need ${name} will be skipped: ${tool.unavailable}`);
   }
+  return new Map(
+    needs.filter(({ name }) => missing.has(name)).map(({ name, path }) => [path, missing.get(name)!]),
+  );
 }

@@ -55,6 +55,7 @@ export async function runFile(
   path: string,
   limitMs: number,
   onProgress?: (line: string) => void,
+  seed?: string,
 ): Promise<FileResult> {
   const began = performance.now();
   const outcomes: Outcome[] = [];
@@ -65,7 +66,8 @@ export async function runFile(
     limit.abort();
     killProcesses(running);
   }, limitMs);
-  const stream = run({ files: [path], isolation: 'process', signal: limit.signal });
+  const argv = seed === undefined ? [] : [`--seed=${seed}`];
+  const stream = run({ files: [path], argv, isolation: 'process', signal: limit.signal });
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));
   stream.on('test:fail', (data) => outcomes.push({ data, failed: true }));
   stream.on('test:complete', ({ name, nesting, skip, details: { error, duration_ms: ms } }) => {

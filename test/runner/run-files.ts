@@ -15,6 +15,9 @@ export interface RunOptions {
   readonly print: (text: string) => void;
   /** Called as each test finishes, to show progress in gate files, which take many minutes. */
   readonly onTest?: ((line: string) => void) | undefined;
+  readonly seedOf?: (path: string) => string;
+  /** A file for which this returns false is passed over. */
+  readonly mayStart?: (file: TestFile) => boolean;
   /** Called as each file finishes. */
   readonly onResult?: (path: string, result: FileResult) => void;
 }
@@ -25,11 +28,14 @@ export async function runFiles(files: readonly TestFile[], options: RunOptions):
   let totals = ZERO_TOTALS;
   const takeNext = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const result = await runFile(absolute(options.root, file), options.limitMs, options.onTest);
+      if (options.mayStart?.(file) === false) continue;
+      const seed = options.seedOf?.(file.path);
+      const result = await runFile(absolute(options.root, file), options.limitMs, options.onTest, seed);
       totals = addTotals(totals, result);
       options.onResult?.(file.path, result);
       options.print(fileLine(file.path, result));
       if (result.failed > 0) options.print(failureLines(file.path, result));
+      if (result.failed > 0 && seed) options.print(`To repeat it: npm test -- ${file.path} --seed ${seed}`);
     }
   };
   await Promise.all(Array.from({ length: options.concurrency }, takeNext));

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { differences } from '../operations/harness/end-state.ts';
-import { isExhaustive, onlyIfSampled, sample, sampled, seed } from '../sampling.ts';
+import { onlyIfSampled, sample, seed } from '../sampling.ts';
 import { applyService, SERVICE } from '../operations/harness/service-steps.ts';
 import { DisturbedZone, modesOf } from '../operations/harness/zone-modes.ts';
 import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
@@ -15,13 +15,13 @@ import { kubectl, machinesOf } from '../system/machines.ts';
 import { ZONE } from './shared-zone.ts';
 
 const ROWS = [...ZONE_ROWS, ...WORKER_ROWS, ...DIRECTOR_ROWS];
+const casesOf = (rows: typeof ROWS): string[] =>
+  rows.flatMap((row) => [...modesOf(row)].map(([mode]) => `${row.name}; ${mode}`));
 /** Rows that add or replace machines take minutes each, so a sample has only one of them. */
-const sampledRows = [
-  ...sample('zone rows', ZONE_ROWS, 2),
-  ...sample('machine rows', [...WORKER_ROWS, ...DIRECTOR_ROWS], 1),
+const chosen = [
+  ...sample('zone rows', casesOf([...ZONE_ROWS]), 2),
+  ...sample('machine rows', casesOf([...WORKER_ROWS, ...DIRECTOR_ROWS]), 1),
 ];
-/** A sampled row runs in one of these modes; the first includes all the others. */
-const SAMPLED_MODES = ['all at once', 'aborted, then run'];
 
 suite('operations on a zone, disturbed', () => {
   let zone: DisturbedZone;
@@ -32,8 +32,7 @@ suite('operations on a zone, disturbed', () => {
 
   for (const row of ROWS) {
     for (const [name, disturb] of modesOf(row)) {
-      const mode = row.skipsAbort ? 'all at once' : sampled(row.name, SAMPLED_MODES);
-      const isSampled = isExhaustive || (sampledRows.includes(row) && name === mode);
+      const isSampled = chosen.includes(`${row.name}; ${name}`);
       test(`${row.name}; ${name}`, onlyIfSampled(isSampled), async (t) => {
         t.diagnostic(`seed ${seed}`);
         await disturb(zone, row, (text) => t.diagnostic(text));

@@ -1,0 +1,114 @@
+/** `--shard`, `--budget` and `--resume`, and the seeds that rotate sampled cases. */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { findTests, selectTests, type TestFile } from '../runner/files.ts';
+import { parseOptions } from '../runner/options.ts';
+import { minutesOf, shardOf } from '../runner/schedule.ts';
+import { TestRun } from '../runner/test-run.ts';
+import { sampleAt } from '../sampling.ts';
+
+delete process.env['ZONEWRIGHT_SEED'];
+const PASS = { passed: 1, failed: 0, skipped: 0, ms: 1, failures: [], skips: [], output: '' };
+const FAIL = { ...PASS, failed: 1 };
+const pathOf = (name: string) => `test/${name}.test.ts`;
+const namesOf = (files: readonly TestFile[]) => files.map(({ path }) => path.split(/\W/)[1]).join(' ');
+
+/** A checkout with five files of ten minutes each. `b` imports a module through a fixture. */
+function project(t: TestContext) {
+  const root = mkdtempSync(join(tmpdir(), 'zonewright-schedule-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  t.mock.timers.enable({ apis: ['Date'], now: 1_000 });
+  const write = (path: string, text: string) => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  };
+  const files = ['a', 'b', 'c', 'd', 'nodes'].map((name): TestFile => ({
+    path: pathOf(name),
+    stage: 'alone',
+    gateMinutes: 10,
+  }));
+  for (const path of [...files.map((file) => file.path), 'domain/rule.ts', 'workflows/node/join.ts'])
+    write(path, '');
+  write(pathOf('b'), "import {} from './fixture.ts';\n");
+  write('test/fixture.ts', "import {} from '../domain/rule.ts';\n");
+  const start = (...args: string[]) => {
+    t.mock.timers.tick(1_000);
+    return new TestRun(root, parseOptions(['--gate', ...args]), files);
+  };
+  return { write, start };
+}
+
+test('shards hold every gate file once, in order, and differ by less than a minute', () => {
+  const files = selectTests(findTests(join(import.meta.dirname, '../..')), 'gate');
+  const shards = [1, 2, 3, 4].map((index) => shardOf(files, index, 4));
+  const inOrder = (some: TestFile[]) => some.toSorted((a, b) => files.indexOf(a) - files.indexOf(b));
+  assert.deepEqual(inOrder(shards.flat()), files);
+  assert.deepEqual(shards.map(inOrder), shards);
+  const minutes = shards.map((shard) => shard.reduce((sum, file) => sum + minutesOf(file), 0));
+  assert.ok(Math.max(...minutes) - Math.min(...minutes) < 1, minutes.join());
+});
+
+test('a budget goes to what failed, then to what changes touch, then to what has not run for longest', (t) => {
+  const { write, start } = project(t);
+  for (const name of ['c', 'a', 'b', 'nodes', 'd']) start().add(pathOf(name), name === 'd' ? FAIL : PASS);
+  write('domain/rule.ts', 'changed');
+  write('workflows/node/join.ts', 'changed');
+  const chosen = (minutes: string) =>
+    start('--budget', minutes)
+      .batches()
+      .map(({ files }) => namesOf(files));
+  assert.deepEqual(chosen('19'), ['d']);
+  assert.deepEqual(chosen('40'), ['d', 'b nodes', 'c']);
+});
+
+test('a resumed run keeps its passes, and repeats what failed, changed, was skipped or passed before it began', (t) => {
+  const { write, start } = project(t);
+  assert.throws(() => start('--resume'), /Cannot resume/);
+  start().add(pathOf('nodes'), PASS);
+  const run = start();
+  for (const name of ['a', 'b', 'c']) run.add(pathOf(name), name === 'c' ? FAIL : PASS);
+  run.skip(new Map([[pathOf('d'), 'needs root']]));
+  write('domain/rule.ts', 'changed');
+  assert.equal(namesOf(start('--resume').pending()), 'b c d nodes');
+  start('c').add(pathOf('c'), PASS);
+  assert.equal(namesOf(start('--resume').pending()), 'b d nodes');
+});
+
+test("a file's seed advances after a pass and stays after a failure, unless --seed sets it", (t) => {
+  const { start } = project(t);
+  const run = start('--seed', '7');
+  run.add(pathOf('a'), PASS);
+  run.add(pathOf('b'), FAIL);
+  assert.deepEqual(['a', 'b'].map(pathOf).map(start().seedOf), ['8', '7']);
+  assert.equal(start('--seed', '3').seedOf(pathOf('a')), '3');
+});
+
+test('consecutive seeds reach every case in the fewest runs', () => {
+  for (const [total, count] of [
+    [18, 3],
+    [8, 3],
+    [5, 1],
+    [2, 3],
+  ] as const) {
+    const runs = Array.from({ length: Math.ceil(total / count) }, (_, n) =>
+      sampleAt(2 ** 31 + n, 'rows', [...Array(total).keys()], count),
+    );
+    assert.equal(new Set(runs.flat()).size, total);
+    for (const run of runs) assert.equal(run.length, Math.min(count, total));
+  }
+});
+
+test('a bad option is refused with its value', () => {
+  for (const [option, value] of [
+    ['--shard', '0/2'],
+    ['--shard', '3/2'],
+    ['--shard', '2'],
+    ['--budget', '1h'],
+    ['--budget', '0'],
+    ['--seed', 'x'],
+  ] as const)
+    assert.throws(() => parseOptions([option, value]), new RegExp(`${option} "${value}": expected`));
+});

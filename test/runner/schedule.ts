@@ -1,0 +1,50 @@
+/** Divides test files between computers, and chooses those that fit into a time budget. */
+import type { TestFile } from './files.ts';
+import type { History } from './history.ts';
+
+/** The estimates were measured with this many unit tests at once. A shard must not depend on the computer that runs it. */
+const PARALLEL_UNIT_TESTS = 3;
+
+export const minutesOf = ({ stage, gateMinutes }: TestFile): number =>
+  stage === 'unit' ? (gateMinutes ?? 0.1) / PARALLEL_UNIT_TESTS : (gateMinutes ?? 1);
+
+/** The files of shard `index`, counted from 1, in their original order. All shards take about equally long. */
+export function shardOf(files: readonly TestFile[], index: number, count: number): TestFile[] {
+  const minutes = Array<number>(count).fill(0);
+  const chosen = new Set<TestFile>();
+  for (const file of files.toSorted((a, b) => minutesOf(b) - minutesOf(a) || (a.path < b.path ? -1 : 1))) {
+    const shortest = minutes.indexOf(Math.min(...minutes));
+    minutes[shortest]! += minutesOf(file);
+    if (shortest === index - 1) chosen.add(file);
+  }
+  return files.filter((file) => chosen.has(file));
+}
+
+export interface Batch {
+  readonly reason?: string;
+  readonly files: readonly TestFile[];
+}
+
+const REASONS = ['failed last time', 'touched by changes', 'not run for longest'];
+
+/** The most urgent files that fit, as batches to run in turn. Each batch keeps the original order. */
+export function fitIntoBudget(
+  files: readonly TestFile[],
+  minutes: number,
+  history: History,
+  isTouched: (file: TestFile) => boolean,
+): Batch[] {
+  const ranked = files.map((file) => {
+    const { failed = 0, at = '' } = history[file.path] ?? {};
+    return { file, at, rank: failed > 0 ? 0 : isTouched(file) ? 1 : 2, fits: false };
+  });
+  let left = minutes;
+  for (const one of ranked.toSorted((a, b) => a.rank - b.rank || a.at.localeCompare(b.at))) {
+    one.fits = minutesOf(one.file) <= left;
+    if (one.fits) left -= minutesOf(one.file);
+  }
+  return REASONS.map((reason, index) => ({
+    reason,
+    files: ranked.filter(({ rank, fits }) => fits && rank === index).map(({ file }) => file),
+  })).filter((batch) => batch.files.length > 0);
+}
