@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
 import { apiServerConnectionPool, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
-import { findFreeLocalPort } from '../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../connections/free-port.ts';
 import { startHttpLoadGenerator } from '../sandbox/load/load.ts';
 import { nodeOf } from '../test/agents/discovery-fixture.ts';
-import type { HollowZone } from '../test/services/hollow-zone.ts';
+import type { HollowZone } from '../sandbox/hollow-zone/zone.ts';
 
 const PORT = 8080;
 const POLL_MS = 20;

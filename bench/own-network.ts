@@ -3,14 +3,14 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
 /** Pod ranges. Inside the namespace, every address in them is local. */
-export const POD_RANGES = { a: '10.64.0.0/16', b: '10.65.0.0/16' } as const;
+export const POD_RANGES = ['10.64.0.0/16', '10.65.0.0/16'] as const;
 
 /** The default route uses the loopback device, so that kube-proxy's rules see packets to Service addresses. */
 const SET_UP = [
   'ip link set lo up',
   'ip address add 10.90.0.1/32 dev lo',
   'ip route add default dev lo src 10.90.0.1',
-  ...Object.values(POD_RANGES).map((range) => `ip route add local ${range} dev lo`),
+  ...POD_RANGES.map((range) => `ip route add local ${range} dev lo`),
 ].join(' && ');
 
 /**

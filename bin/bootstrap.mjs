@@ -2,6 +2,7 @@
  * `node bin/bootstrap.mjs <file.ts> [argument …]`, behind `npm start`, `npm test` and the other npm scripts: installs the
  * checkout's npm packages if they are missing or out of date, then runs the file on a supported Node.
  */
+import { refuseDemoOutsideLinux } from './container.mjs';
 import { findNode, IS_CHECKOUT, launch, LaunchError, runLauncher } from './launcher.mjs';
 import { installPackages, matchesLockFile } from './packages.mjs';
 
@@ -10,6 +11,7 @@ await runLauncher(async () => {
   if (!source) {
     throw new LaunchError('Cannot run: no file given; usage: node bootstrap.mjs <file.ts> [argument …]');
   }
+  if (source === 'clients/cli/main.ts') refuseDemoOutsideLinux(args);
   if (IS_CHECKOUT && !matchesLockFile({ dev: true })) installPackages();
   await launch(await findNode(), source, args);
 });

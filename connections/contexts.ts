@@ -52,7 +52,7 @@ export function contextPath(name: string): string {
 }
 
 const currentFile = (): string => join(configHome(), 'current-context');
-const sandboxFile = (): string => sandboxContextFile(sandboxHomeFromEnv(process.env));
+const sandboxFile = (): string => sandboxContextFile(sandboxHomeFromEnv(process.env, process.getuid?.()));
 const sandboxIsUp = (): boolean => existsSync(sandboxFile());
 
 /** Lists all context names, including `sandbox` while a sandbox is up. */

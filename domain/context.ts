@@ -315,9 +315,14 @@ export const contextSchema = contextFields
 
 export type ContextFile = z.output<typeof contextSchema>;
 
-/** The sandbox's home directory, given a process's environment variables. */
-export const sandboxHomeFromEnv = (env: Readonly<Record<string, string | undefined>>): string =>
-  env['ZONEWRIGHT_SANDBOX_HOME'] ?? '/var/lib/zonewright/sandbox';
+/** The sandbox's home directory, given a process's environment variables and user. Each user has their own. */
+export function sandboxHomeFromEnv(
+  env: Readonly<Record<string, string | undefined>>,
+  uid: number = 0,
+): string {
+  const state = uid === 0 ? '/var/lib' : env['XDG_STATE_HOME'] || `${env['HOME'] ?? ''}/.local/state`;
+  return env['ZONEWRIGHT_SANDBOX_HOME'] ?? `${state}/zonewright/sandbox`;
+}
 
 /** The context file that a running sandbox keeps in its home directory, readable by its owner only. */
 export const sandboxContextFile = (home: string): string => `${home}/context.json`;

@@ -10,6 +10,8 @@ import { readSandboxState } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 const INDEXES = 16;
+/** Light sandboxes have no network and reserve nothing. They take free ports from the block after all others. */
+export const LIGHT_SANDBOX_INDEX = INDEXES;
 /** Folder with one file per reserved sandbox index, holding that sandbox's state folder. A reboot clears it. */
 const RESERVATIONS = '/run/zonewright';
 /** Start of the sandboxes' port blocks. It is below the kernel's ephemeral port range. */

@@ -43,7 +43,9 @@ export async function stopSandbox({
 /** Like `stopSandbox`, for a caller that already holds the lock on the state folder. */
 export async function stopSandboxWhileHoldingLock(home: string): Promise<boolean> {
   const state = readSandboxState(home);
-  const index = state?.addresses.index ?? reservedSandboxIndex(home);
+  // Only root can have changed the host's network and kernel settings.
+  const isRoot = process.getuid?.() === 0;
+  const index = state?.light || !isRoot ? undefined : (state?.addresses.index ?? reservedSandboxIndex(home));
   const traces = { home, index, instances: instancesOf(home) };
   const found = state !== undefined || (await findLeftoverSandboxResources(traces)).length > 0;
   // Reverse start order: Temporal workers stop before their dependencies, and the proxy before its emulator.
@@ -65,6 +67,7 @@ export async function stopSandboxWhileHoldingLock(home: string): Promise<boolean
   for (const entry of readdirSync(home)) {
     if (!KEPT.includes(entry)) rmSync(join(home, entry), { recursive: true, force: true });
   }
+  if (!isRoot) return found;
   releaseSandboxIndex(home);
   if (!isAnySandboxIndexReserved()) restoreKernelLimits();
   return found;

@@ -8,10 +8,26 @@ import { createIamRolesForTemporalWorkers, iamArnParamsForSandbox } from './work
 
 const VERSIONING = { Status: 'Enabled' } as const;
 
+const connectionOf = ({ region, awsEndpoint: endpoint, accessKeyId, secretAccessKey }: SandboxState) => ({
+  region,
+  endpoint,
+  credentials: { accessKeyId, secretAccessKey },
+});
+
+export async function createZoneStore(state: SandboxState): Promise<void> {
+  const s3 = new S3Client({ ...connectionOf(state), forcePathStyle: true });
+  try {
+    await s3.send(new CreateBucketCommand({ Bucket: state.bucket }));
+    await s3.send(
+      new PutBucketVersioningCommand({ Bucket: state.bucket, VersioningConfiguration: VERSIONING }),
+    );
+  } finally {
+    s3.destroy();
+  }
+}
+
 export async function createSandboxEnvironment(state: SandboxState): Promise<void> {
-  const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey } = state;
-  const connection = { region, endpoint, credentials: { accessKeyId, secretAccessKey } };
-  const s3 = new S3Client({ ...connection, forcePathStyle: true });
+  const connection = connectionOf(state);
   const route53 = new Route53Client(connection);
   const kms = new KMSClient(connection);
   try {
@@ -19,10 +35,7 @@ export async function createSandboxEnvironment(state: SandboxState): Promise<voi
     await kms.send(
       new CreateAliasCommand({ AliasName: SECRETS_KMS_KEY_ALIAS, TargetKeyId: KeyMetadata?.KeyId }),
     );
-    await s3.send(new CreateBucketCommand({ Bucket: state.bucket }));
-    await s3.send(
-      new PutBucketVersioningCommand({ Bucket: state.bucket, VersioningConfiguration: VERSIONING }),
-    );
+    await createZoneStore(state);
     await route53.send(
       new CreateHostedZoneCommand({
         Name: state.environmentDomain,
@@ -32,7 +45,6 @@ export async function createSandboxEnvironment(state: SandboxState): Promise<voi
     await createIamRolesForTemporalWorkers(connection, iamArnParamsForSandbox(state));
   } finally {
     kms.destroy();
-    s3.destroy();
     route53.destroy();
   }
 }

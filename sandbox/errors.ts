@@ -3,6 +3,7 @@ export type SandboxErrorCode =
   | 'not-linux'
   | 'not-root'
   | 'no-space'
+  | 'unsuitable-host'
   | 'port-in-use'
   | 'no-index'
   | 'already-up'

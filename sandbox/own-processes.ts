@@ -1,10 +1,11 @@
 /** zonewright's own processes in a sandbox: the Temporal workers and the zone proxy. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { modulePath } from '../bin/installation.ts';
+import { CODE_ROOT, modulePath } from '../bin/installation.ts';
+import { runCommand } from '../toolchain/run.ts';
 import { speedUpProfile, SIMULATED_AWS_PROFILES } from './aws/proxy/profiles.ts';
 import { isTcpReady } from './probes.ts';
-import type { SandboxService } from './services.ts';
+import type { SandboxService, ServiceContext } from './services.ts';
 import { logFolder, readSandboxProxySettings } from './state.ts';
 
 const WORKERS = modulePath('workers/main.ts');
@@ -22,6 +23,12 @@ const timeoutEnvironment = (home: string) => {
 /** Node flag that shrinks V8's young generation. It saves 50 MB, because module loading creates much garbage. */
 const SMALL_HEAP_FLAG = '--max-semi-space-size=4';
 
+/** The readiness probe of a process that runs Temporal workers. */
+export const hasLoggedReady =
+  (name: string) =>
+  async ({ home }: ServiceContext): Promise<boolean> =>
+    readFileSync(join(logFolder(home), `${name}.log`), 'utf8').includes('worker ready');
+
 /** A process that runs every Temporal worker. Only one process of a sandbox can serve metrics: there is one port. */
 export const temporalWorkerService = (
   name: string,
@@ -29,14 +36,15 @@ export const temporalWorkerService = (
 ): SandboxService => ({
   name,
   tools: [],
+  prepare: (signal) =>
+    runCommand(process.execPath, [modulePath('workers/bundle.ts')], { cwd: CODE_ROOT, signal }),
   launch: ({ home, state }) => ({
     command: process.execPath,
     args: [SMALL_HEAP_FLAG, WORKERS, '--take-over', ...(metrics ? ['--metrics', state.workerMetrics] : [])],
     env: { ...timeoutEnvironment(home), ZONEWRIGHT_CONTEXT: 'sandbox', ZONEWRIGHT_SANDBOX_HOME: home },
     listens: metrics ? [state.workerMetrics] : [],
   }),
-  ready: async ({ home }) =>
-    readFileSync(join(logFolder(home), `${name}.log`), 'utf8').includes('worker ready'),
+  ready: hasLoggedReady(name),
   readyTimeoutMs: 240_000,
   outlived: true,
 });

@@ -6,7 +6,7 @@ import { SandboxError } from './errors.ts';
 
 const GIB = 2 ** 30;
 const NEEDED_GIB = 3;
-const ALTERNATIVES = 'run "docker compose up sandbox-ui" or use real accounts instead';
+export const LIGHT_DEMO_HINT = '"zonewright start --light" runs a demo without machines';
 
 export interface LocalSystemInfo {
   readonly platform: string;
@@ -22,18 +22,23 @@ export async function readLocalSystemInfo(home: string): Promise<LocalSystemInfo
   return { platform: process.platform, uid: process.getuid?.(), freeBytes: bavail * bsize };
 }
 
-/** @throws {SandboxError} unless the host runs Linux, the user is root and there is enough free disk space */
-export function assertHostRequirements({ platform, uid, freeBytes }: LocalSystemInfo, home: string): void {
+/** @throws {SandboxError} unless the host runs Linux and, for a full sandbox, the user is root and there is enough free disk space */
+export function assertHostRequirements(
+  { platform, uid, freeBytes }: LocalSystemInfo,
+  home: string,
+  light: boolean = false,
+): void {
   if (platform !== 'linux') {
     throw new SandboxError(
       'not-linux',
-      `Cannot start the sandbox on "${platform}": expected Linux; ${ALTERNATIVES}`,
+      `Cannot start the sandbox on "${platform}": expected Linux; "zonewright start" prints a container command that runs the demo`,
     );
   }
+  if (light) return;
   if (uid !== 0) {
     throw new SandboxError(
       'not-root',
-      `Cannot start the sandbox as user ${uid}: expected root; ${ALTERNATIVES}`,
+      `Cannot start the sandbox as user ${uid}: expected root; ${LIGHT_DEMO_HINT}`,
     );
   }
   if (freeBytes < NEEDED_GIB * GIB) {

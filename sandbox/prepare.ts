@@ -7,7 +7,7 @@ import { permissionsBoundaryArn } from '../domain/aws/account-names.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import { SOURCE_IMAGE_OWNER } from './aws/ec2/images.ts';
 import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
-import { sandboxAddresses, choosePorts, reserveSandboxIndex } from './addresses.ts';
+import { LIGHT_SANDBOX_INDEX, sandboxAddresses, choosePorts, reserveSandboxIndex } from './addresses.ts';
 import { raiseKernelLimits } from './kernel-limits.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from './network/model.ts';
 import { SANDBOX_ENVIRONMENT } from './settings.ts';
@@ -32,16 +32,18 @@ export interface SandboxOptions {
   readonly aws?: SimulatedAwsProfileName;
   /** Speed-up factor for the simulated AWS delays and the Temporal workers' waits. Default: 1. */
   readonly speed?: number;
+  /** Starts a light sandbox, which needs no root. A sandbox that is running keeps its kind. */
+  readonly light?: boolean;
 }
 
 /** Writes the state, proxy settings and context files. Runs before the first process starts. */
 export async function prepareSandbox(
   home: string,
-  { basePort, aws = 'usual', speed = 1 }: SandboxOptions,
+  { basePort, aws = 'usual', speed = 1, light = false }: SandboxOptions,
 ): Promise<void> {
-  const index = await reserveSandboxIndex(home);
-  raiseKernelLimits();
-  const addresses = sandboxAddresses(index);
+  const index = light ? LIGHT_SANDBOX_INDEX : await reserveSandboxIndex(home);
+  if (!light) raiseKernelLimits();
+  const addresses = { ...sandboxAddresses(index), ...(light && { computer: LOOPBACK }) };
   const ports = await choosePorts(
     ['aws', 'temporal', 'temporalUi', 'moto', 's3', 'zoneProxy', 'workerMetrics'],
     index,
@@ -54,7 +56,8 @@ export async function prepareSandbox(
     speed,
     motoUrl: `http://${LOOPBACK}:${ports.moto}`,
     s3Url: `http://${LOOPBACK}:${ports.s3}`,
-    s3RootAccessKey: accessKey(),
+    // The S3 server names its access key as the owner of a bucket, and a light sandbox does not translate that.
+    s3RootAccessKey: light ? ACCOUNT : accessKey(),
     s3RootSecretKey: secretKey(),
     listen: [{ host: addresses.computer, port: ports.aws }],
   };
@@ -70,14 +73,17 @@ export async function prepareSandbox(
     temporalUi: `http://${LOOPBACK}:${ports.temporalUi}`,
     workerMetrics: `${LOOPBACK}:${ports.workerMetrics}`,
     namespace: SANDBOX_ENVIRONMENT.name,
-    accessKeyId: accessKey(),
-    secretAccessKey: secretKey(),
+    accessKeyId: light ? proxySettings.s3RootAccessKey : accessKey(),
+    secretAccessKey: light ? proxySettings.s3RootSecretKey : secretKey(),
     bucket: 'zonewright-dev',
     environmentDomain: SANDBOX_ENVIRONMENT.domain,
     sourceImageName: 'zonewright-source-debian-12',
+    // A light sandbox has no zone proxy, so that port is free.
+    ...(light && { light: { routerPort: ports.zoneProxy } }),
+    starting: true,
     processes: [],
   };
-  createZoneProxyCertificate(home, TEMPORAL_SERVICE_ADDRESS);
+  if (!light) createZoneProxyCertificate(home, TEMPORAL_SERVICE_ADDRESS);
   writePrivateJson(sandboxProxySettingsPath(home), proxySettings);
   writePrivateJson(sandboxStatePath(home), state);
   writePrivateJson(sandboxContextFile(home), buildSandboxContext(home, state));
@@ -86,8 +92,15 @@ export async function prepareSandbox(
 /** Builds the context that clients and Temporal workers use to reach this sandbox. */
 export function buildSandboxContext(home: string, state: SandboxState): ContextFile {
   const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey, namespace } = state;
-  return {
+  const common = {
     temporal: { address: state.temporalAddress, namespace, ui: state.temporalUi },
+    aws: { region, endpoint, credentials: { accessKeyId, secretAccessKey } },
+    store: { bucket: state.bucket },
+    environment: { name: namespace, domain: state.environmentDomain },
+  };
+  if (state.light) return common;
+  return {
+    ...common,
     zoneProxy: {
       address: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
       listen: state.zoneProxy,
@@ -95,14 +108,10 @@ export function buildSandboxContext(home: string, state: SandboxState): ContextF
       caFile: zoneProxyFiles(home).certFile,
     },
     aws: {
-      region,
-      endpoint,
-      credentials: { accessKeyId, secretAccessKey },
+      ...common.aws,
       permissionsBoundary: permissionsBoundaryArn(iamArnParamsForSandbox(state)),
       roles: workerRoleArns(iamArnParamsForSandbox(state)),
     },
-    store: { bucket: state.bucket },
-    environment: { name: namespace, domain: state.environmentDomain },
     people: { 'sandbox-admin': { aws: adminArn(state.accountId), may: 'cluster-admin' } },
     sourceImage: `${SOURCE_IMAGE_OWNER}/${state.sourceImageName}`,
     dns: { resolvers: [state.addresses.resolver] },

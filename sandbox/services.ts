@@ -21,8 +21,10 @@ export interface ServiceContext {
 
 export interface SandboxService {
   readonly name: string;
-  /** The external programs that the service needs. They are downloaded or built before any service starts. */
+  /** The external programs that the service needs. It starts once they are downloaded or built. */
   readonly tools: readonly ToolName[];
+  /** Work that needs no other service, and so is done while the service waits for its turn. */
+  readonly prepare?: (signal: AbortSignal) => Promise<unknown>;
   launch(context: ServiceContext): LaunchCommand;
   /** Readiness probe. Default: the service is ready as soon as it runs. */
   readonly ready?: (context: ServiceContext) => Promise<boolean>;
@@ -52,7 +54,7 @@ const emulator: SandboxService = {
   readyTimeoutMs: 120_000,
 };
 
-const s3Server: SandboxService = {
+export const s3Server: SandboxService = {
   name: 's3',
   tools: ['versitygw'],
   launch: (context) => {
@@ -73,7 +75,7 @@ const s3Server: SandboxService = {
     };
   },
   ready: ({ home }) => isTcpReady(new URL(readSandboxProxySettings(home).s3Url).host),
-  readyTimeoutMs: 20_000,
+  readyTimeoutMs: 120_000,
   outlived: true,
 };
 
@@ -97,7 +99,7 @@ const DYNAMIC_CONFIG = [
   'history.workflowIdReuseMinimalInterval="0s"',
 ];
 
-const temporal: SandboxService = {
+export const temporal: SandboxService = {
   name: 'temporal',
   tools: ['temporal'],
   launch: (context) => {
@@ -137,7 +139,7 @@ const temporal: SandboxService = {
   ready: async ({ state }) =>
     (await isTcpReady(state.temporalAddress)) &&
     isHttpReady(`${state.temporalUi}/api/v1/namespaces/${state.namespace}`),
-  readyTimeoutMs: 30_000,
+  readyTimeoutMs: 120_000,
   outlived: true,
 };
 

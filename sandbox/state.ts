@@ -3,9 +3,10 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxHomeFromEnv } from '../domain/context.ts';
 import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
+import { SandboxError } from './errors.ts';
 import type { SandboxAddresses } from './network/model.ts';
 
-export const sandboxHome = (): string => sandboxHomeFromEnv(process.env);
+export const sandboxHome = (): string => sandboxHomeFromEnv(process.env, process.getuid?.());
 
 /** Contents of `<home>/sandbox.json`, written before the first process starts and removed by `down`. */
 export interface SandboxState {
@@ -31,6 +32,10 @@ export interface SandboxState {
   readonly environmentDomain: string;
   /** Name of the source AMI for image recipes. */
   readonly sourceImageName: string;
+  /** Present in a light sandbox, which has no machines. Its zone's router listens on this port of 127.0.0.1. */
+  readonly light?: { readonly routerPort: number };
+  /** Present until every process has been started once. */
+  readonly starting?: true;
   /** The long-running processes. The start time in clock ticks guards against pid reuse. */
   readonly processes: readonly SandboxProcess[];
 }
@@ -61,6 +66,8 @@ export interface SandboxProxySettings {
 
 export const sandboxStatePath = (home: string): string => join(home, 'sandbox.json');
 export const sandboxProxySettingsPath = (home: string): string => join(home, 'front.json');
+/** The administrator's kubeconfig for the zone of a light sandbox. */
+export const lightKubeconfig = (home: string): string => join(home, 'kubeconfig');
 export const logFolder = (home: string): string => join(home, 'log');
 /** Returns the folder of the image layers. It survives `sandbox down`; only `sandbox reset` removes it. */
 export const imagesFolder = (home: string): string => join(home, 'images');
@@ -69,8 +76,13 @@ export function readSandboxState(home: string = sandboxHome()): SandboxState | u
   try {
     return JSON.parse(readFileSync(sandboxStatePath(home), 'utf8')) as SandboxState;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') return undefined;
+    if (code !== 'EACCES') throw error;
+    throw new SandboxError(
+      'not-root',
+      `Cannot read the sandbox in "${home}": it belongs to another user; set ZONEWRIGHT_SANDBOX_HOME to a folder of your own`,
+    );
   }
 }
 

@@ -35,7 +35,9 @@ export async function getSandboxStatus({
   const { accessKeyId: _id, secretAccessKey: _secret, processes: recorded, ...sandbox } = state;
   const processes = recorded.map(statusOf);
   const inventory = await fetchInventory(state);
-  const repair = repairOf(processes);
+  const repair = state.starting
+    ? 'it has not finished starting; if that was interrupted, run "zonewright sandbox up"'
+    : repairOf(processes);
   return {
     home,
     ...(repair === undefined ? { state: 'up' } : { state: 'partly', repair }),

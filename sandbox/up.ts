@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { stopSandboxWhileHoldingLock } from './down.ts';
 import { createSandboxEnvironment } from './environment.ts';
 import { SandboxError } from './errors.ts';
+import { prepareHost } from './host.ts';
+import { LIGHT_SANDBOX } from './light.ts';
 import { launchService, waitForServiceReady } from './launch.ts';
 import { assertHostRequirements, readLocalSystemInfo } from './preflight.ts';
 import { prepareSandbox, type SandboxOptions } from './prepare.ts';
@@ -13,15 +15,16 @@ import { SANDBOX_SERVERS, type SandboxService, type ServiceContext } from './ser
 import {
   readSandboxState,
   sandboxHome,
+  type SandboxProcess,
   type SandboxState,
   sandboxStatePath,
   writePrivateJson,
 } from './state.ts';
 import {
-  obtainAllTools,
   createProgressEstimator,
   type ToolProgress,
-  type ToolName,
+  type ObtainOptions,
+  obtainToolByName,
 } from '../toolchain/index.ts';
 import { withLock } from '../toolchain/lock.ts';
 
@@ -33,17 +36,28 @@ export interface SandboxProgress {
   readonly elapsedMs: number;
 }
 
-export interface StartSandboxOptions extends SandboxOptions {
+export interface StartSandboxOptions extends SandboxOptions, Partial<SandboxParts> {
   readonly home?: string;
   readonly onProgress?: (progress: SandboxProgress) => void;
   readonly signal?: AbortSignal;
   /** Receives tool download and build progress instead of `onProgress`, so it can be merged with other tools'. */
   readonly onToolProgress?: (progress: ToolProgress) => void;
-  /** Overrides of the services to run, for tests. */
-  readonly servers?: readonly SandboxService[];
-  readonly workers?: readonly SandboxService[];
-  readonly environment?: (state: SandboxState) => Promise<void>;
+  /** Called when the host has passed its checks, so that the caller can begin its own long downloads. */
+  readonly onHostReady?: () => void;
 }
+
+/** What a sandbox consists of, in start order. Tests pass their own. */
+interface SandboxParts {
+  readonly servers: readonly SandboxService[];
+  readonly environment: (state: SandboxState) => Promise<void>;
+  readonly workers: readonly SandboxService[];
+}
+
+const FULL_SANDBOX: SandboxParts = {
+  servers: [...SANDBOX_SERVERS, zoneProxyService],
+  environment: createSandboxEnvironment,
+  workers: TEMPORAL_WORKER_PROCESSES,
+};
 
 /** The servers that must be ready before each server starts. Servers not listed here start immediately. */
 const DEPENDENCIES: Readonly<Record<string, readonly string[]>> = {
@@ -59,30 +73,42 @@ const DEPENDENCIES: Readonly<Record<string, readonly string[]>> = {
  */
 export async function bringSandboxUp(options: StartSandboxOptions = {}): Promise<SandboxState> {
   const home = options.home ?? sandboxHome();
-  assertHostRequirements(await readLocalSystemInfo(home), home);
+  const light = isLightSandbox(home) ?? options.light ?? false;
+  assertHostRequirements(await readLocalSystemInfo(home), home, light);
   mkdirSync(home, { recursive: true, mode: 0o700 });
-  return withLock(join(home, '.lock'), () => bringUp(home, options), { signal: options.signal });
+  const all = { ...(light ? LIGHT_SANDBOX : FULL_SANDBOX), ...options, light };
+  return withLock(join(home, '.lock'), () => bringUp(home, all), { signal: options.signal });
 }
 
-async function bringUp(home: string, options: StartSandboxOptions): Promise<SandboxState> {
-  const servers = options.servers ?? [...SANDBOX_SERVERS, zoneProxyService];
-  const workers = options.workers ?? TEMPORAL_WORKER_PROCESSES;
-  const run = new Startup(home, options, [...servers, ...workers]);
-  const dead = restartableServices(home, [...servers, ...workers]);
-  const wanted = dead ?? [...servers, ...workers];
-  const tools = await run.step('tools', (report) => obtainTools(wanted, options, report));
+/** The live processes of a sandbox that has finished starting. */
+function liveProcesses(home: string): readonly SandboxProcess[] {
+  const state = readSandboxState(home);
+  return state === undefined || state.starting ? [] : state.processes.filter(isAlive);
+}
+
+/** Whether the sandbox that runs in `home` is a light one; undefined if none runs. */
+export const isLightSandbox = (home: string): boolean | undefined =>
+  liveProcesses(home).length === 0 ? undefined : stateOf(home).light !== undefined;
+
+async function bringUp(home: string, options: StartSandboxOptions & SandboxParts): Promise<SandboxState> {
+  const { servers, workers, environment } = options;
+  const services = [...servers, ...workers];
+  const run = new Startup(home, options, services);
+  const dead = restartableServices(home, services);
   if (dead !== undefined) {
-    for (const service of dead) await run.start(service, tools);
+    for (const service of dead) await run.start(service);
     return stateOf(home);
   }
+  if (options.light !== true) await prepareHost(home, run.toolOptions);
   // Clean up first, in case an earlier sandbox was killed and its state file is gone.
   await stopSandboxWhileHoldingLock(home);
   try {
     await prepareSandbox(home, options);
-    await run.startTogether(servers, tools);
-    await run.step('environment', () => (options.environment ?? createSandboxEnvironment)(stateOf(home)));
-    for (const service of workers) await run.start(service, tools);
-    return stateOf(home);
+    options.onHostReady?.();
+    await run.startAll(servers, () => environment(stateOf(home)), workers);
+    const { starting: _starting, ...state } = stateOf(home);
+    writePrivateJson(sandboxStatePath(home), state);
+    return state;
   } catch (error) {
     await stopSandboxWhileHoldingLock(home);
     throw error;
@@ -97,7 +123,7 @@ function restartableServices(
   home: string,
   services: readonly SandboxService[],
 ): readonly SandboxService[] | undefined {
-  const alive = readSandboxState(home)?.processes.filter(isAlive) ?? [];
+  const alive = liveProcesses(home);
   if (alive.length === 0) return undefined;
   const dead = services.filter(({ name }) => alive.every((process) => process.name !== name));
   const lost = dead.filter(({ outlived }) => outlived !== true);
@@ -108,18 +134,6 @@ function restartableServices(
     'already-up',
     `Cannot start the sandbox in "${home}": it is already up (${names(alive)})${ended}; run: zonewright sandbox down`,
   );
-}
-
-function obtainTools(
-  services: readonly SandboxService[],
-  { signal, onToolProgress }: StartSandboxOptions,
-  report: (message: string) => void,
-): Promise<Partial<Record<ToolName, string>>> {
-  const names = [...new Set(services.flatMap((service) => service.tools))];
-  return obtainAllTools(names, {
-    onProgress: onToolProgress ?? createProgressEstimator(report),
-    ...(signal && { signal }),
-  });
 }
 
 function stateOf(home: string): SandboxState {
@@ -138,59 +152,81 @@ class Startup {
   readonly #options: StartSandboxOptions;
   /** The state file lists processes in this order, and `down` stops them in reverse. */
   readonly #order: readonly string[];
+  readonly #failed = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly toolOptions: ObtainOptions;
 
   constructor(home: string, options: StartSandboxOptions, services: readonly SandboxService[]) {
     this.#order = services.map(({ name }) => name);
     this.#home = home;
     this.#options = options;
-  }
-
-  async step<T>(step: string, body: (report: (message: string) => void) => Promise<T>): Promise<T> {
+    this.#signal = AbortSignal.any([this.#failed.signal, options.signal ?? []].flat());
     const began = performance.now();
-    const emit = (state: SandboxProgress['state'], message?: string) =>
-      this.#options.onProgress?.({
-        step,
-        state,
+    const report = (message: string): void =>
+      options.onProgress?.({
+        step: 'tools',
+        state: 'running',
+        message,
         elapsedMs: performance.now() - began,
-        ...(message !== undefined && { message }),
       });
-    this.#options.signal?.throwIfAborted();
-    emit('running');
-    const result = await body((message) => emit('running', message));
-    emit('done');
-    return result;
+    this.toolOptions = {
+      signal: this.#signal,
+      onProgress: options.onToolProgress ?? createProgressEstimator(report),
+    };
   }
 
-  /** Starts services concurrently. On failure, waits for all pending starts so that the caller can clean up. */
-  async startTogether(
-    services: readonly SandboxService[],
-    tools: Partial<Record<ToolName, string>>,
+  async #step(step: string, body: () => Promise<unknown>): Promise<void> {
+    const began = performance.now();
+    const emit = (state: SandboxProgress['state']): void =>
+      this.#options.onProgress?.({ step, state, elapsedMs: performance.now() - began });
+    this.#signal.throwIfAborted();
+    emit('running');
+    await body();
+    emit('done');
+  }
+
+  /**
+   * Starts each service as soon as its own tools and the services before it are ready. On failure, waits for all pending
+   * work so that the caller can clean up.
+   */
+  async startAll(
+    servers: readonly SandboxService[],
+    createEnvironment: () => Promise<void>,
+    workers: readonly SandboxService[],
   ): Promise<void> {
-    const failed = new AbortController();
-    const signal = AbortSignal.any([failed.signal, this.#options.signal ?? []].flat());
+    const names = [...servers, ...workers].flatMap(({ tools }) => tools);
+    const paths = names.map((name) => obtainToolByName(name, this.toolOptions));
+    const tasks: Promise<unknown>[] = [...paths, this.#step('tools', () => Promise.all(paths))];
     const started = new Map<string, Promise<void>>();
-    for (const service of services) {
-      const needed = (DEPENDENCIES[service.name] ?? []).flatMap((name) => started.get(name) ?? []);
-      started.set(
-        service.name,
-        Promise.all(needed).then(() => this.start(service, tools, signal)),
+    const startAfter = (service: SandboxService, needed: readonly Promise<void>[]): void => {
+      const prepared = Promise.resolve(service.prepare?.(this.#signal));
+      const ready = Promise.all([prepared, ...needed]).then(() => this.start(service));
+      started.set(service.name, ready);
+      tasks.push(prepared, ready);
+    };
+    for (const service of servers)
+      startAfter(
+        service,
+        (DEPENDENCIES[service.name] ?? []).flatMap((name) => started.get(name) ?? []),
       );
-    }
+    const environment = Promise.all(started.values()).then(() =>
+      this.#step('environment', createEnvironment),
+    );
+    tasks.push(environment);
+    for (const service of workers) startAfter(service, [environment]);
     try {
-      await Promise.all(started.values());
+      await Promise.all(tasks);
     } catch (error) {
-      failed.abort();
-      await Promise.allSettled(started.values());
+      this.#failed.abort();
+      await Promise.allSettled(tasks);
       throw error;
     }
   }
 
-  start(
-    service: SandboxService,
-    tools: Partial<Record<ToolName, string>>,
-    signal = this.#options.signal,
-  ): Promise<void> {
-    return this.step(service.name, async () => {
+  async start(service: SandboxService): Promise<void> {
+    const paths = service.tools.map(async (name) => [name, await obtainToolByName(name, this.toolOptions)]);
+    const tools: ServiceContext['tools'] = Object.fromEntries(await Promise.all(paths));
+    return this.#step(service.name, async () => {
       const context: ServiceContext = { home: this.#home, state: stateOf(this.#home), tools };
       const running = await launchService(service, context);
       // Read again: other services may have been launched in the meantime.
@@ -199,7 +235,7 @@ class Startup {
         (a, b) => this.#order.indexOf(a.name) - this.#order.indexOf(b.name),
       );
       writePrivateJson(sandboxStatePath(this.#home), { ...state, processes });
-      await waitForServiceReady(service, running, context, signal);
+      await waitForServiceReady(service, running, context, this.#signal);
     });
   }
 }

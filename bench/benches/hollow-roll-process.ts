@@ -3,8 +3,8 @@ import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
-import { READY_MS } from '../../test/services/hollow-kubelet.ts';
-import { HollowZone } from '../../test/services/hollow-zone.ts';
+import { READY_MS } from '../../sandbox/hollow-zone/kubelet.ts';
+import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
 import { measureRegistrations } from '../registrations.ts';
 import { readOperationFigures, stage } from '../history.ts';
@@ -25,7 +25,7 @@ const RATIO_TARGETS: Readonly<Record<number, number>> = { 500: 1.3 };
 
 const { sizes, repeat, withArgo } = JSON.parse(process.argv[2] ?? '') as HollowRolls;
 const figures = new Measurements();
-const lab = await ServiceHarness.open(await HollowZone.make(POD_RANGES));
+const lab = await ServiceHarness.open(await HollowZone.make({ podRanges: POD_RANGES }));
 try {
   const kinds = withArgo ? [DEPLOYMENT, ROLLOUT] : [DEPLOYMENT];
   const updates = await KubernetesUpdates.start(lab.zone, kinds);
@@ -81,7 +81,7 @@ async function withCost<T>(updates: KubernetesUpdates, group: string, rollout: (
 /** Rolls the service under load. Returns the roll's duration in seconds. */
 async function measure(size: number, image: string, group: string): Promise<number> {
   const load = startHttpLoadGenerator({
-    url: `http://127.0.0.1:${lab.zone.border.httpPort}/`,
+    url: `http://127.0.0.1:${lab.zone.router.httpPort}/`,
     host: `web-${size}.${lab.zoneState.domain}`,
     rate: RATE,
     keepAlive: true,

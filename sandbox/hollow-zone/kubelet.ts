@@ -1,6 +1,6 @@
 /**
  * A simulated kubelet whose pods are HTTP servers in this process. They become ready after a delay and stop at
- * once.
+ * once. An image from a registry whose name ends in `.invalid` cannot be pulled.
  */
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
@@ -71,9 +71,9 @@ class HollowKubelet {
       if (deletionGracePeriodSeconds === 0 || this.#deleted.has(uid)) return;
       this.#deleted.add(uid);
       const { core } = connectKubernetes(this.#options.access, this.#options.signal);
-      const name = pod.metadata?.name ?? '';
+      const { name = '', namespace = '' } = pod.metadata ?? {};
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
-      await undefinedIf404(core.deleteNamespacedPod({ name, namespace: 'default', body }));
+      await undefinedIf404(core.deleteNamespacedPod({ name, namespace, body }));
     } else if (server === undefined) {
       const created = createServer((_, response) => response.end(`${pod.spec?.containers[0]?.image}\n`));
       this.#instances.set(uid, created);
@@ -95,6 +95,14 @@ class HollowKubelet {
 
   async #begin(pod: V1Pod, server: Server): Promise<void> {
     if (!this.#instances.has(pod.metadata?.uid ?? '')) return;
+    const { name, image = '' } = pod.spec?.containers[0] ?? {};
+    if (/^[^/]+\.invalid\//.test(image)) {
+      const waiting = { reason: 'ErrImagePull', message: `failed to pull image "${image}": no such host` };
+      const containerStatuses = [
+        { name, image, imageID: '', ready: false, restartCount: 0, state: { waiting } },
+      ];
+      return this.#setConditions(pod, { ContainersReady: false, Ready: false }, { containerStatuses });
+    }
     const podIP = this.#nextAddress();
     const port = pod.spec?.containers[0]?.ports?.[0]?.containerPort;
     await once(server.listen(port, podIP), 'listening');
@@ -119,7 +127,7 @@ class HollowKubelet {
     more: object = {},
   ): Promise<void> {
     const conditions = Object.entries(are).map(([type, is]) => ({ type, status: is ? 'True' : 'False' }));
-    const path = `/api/v1/namespaces/default/pods/${metadata?.name}/status`;
+    const path = `/api/v1/namespaces/${metadata?.namespace}/pods/${metadata?.name}/status`;
     const body = { metadata: { uid: metadata?.uid }, status: { ...more, conditions } };
     return this.#options.api.patch(path, body, this.#options.signal);
   }

@@ -1,126 +1,211 @@
 /**
- * A zone on one machine, without VMs. The API server, controllers, scheduler, both etcd clusters, registration
- * agents, projector, router and HAProxy are real. Only the kubelets are simulated: see `hollow-kubelet.ts`.
+ * A zone without machines, which needs no root. The API server, controllers, scheduler, both etcd clusters, registration
+ * agents, projector, router and HAProxy are real. Only the kubelets are simulated: see `kubelet.ts`.
  */
-import { spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import type { ServicesAccess } from '../../activities/service/access.ts';
+import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
+import { connectKubernetes, sendApiServerGetRequest } from '../../activities/cloud/kubernetes/client.ts';
+import { discoveryMemberHandler } from '../../activities/etcd/member-handlers.ts';
+import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
+import type { ZoneConnectionSettings } from '../../activities/zone-access.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
+import { runRoutingTableController } from '../../agents/discovery/projector.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
 import { KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { runRegistrationAgent } from '../../agents/presence/presence.ts';
-import { agentLivenessKey } from '../../domain/discovery/keys.ts';
+import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
+import { runRouter } from '../../agents/router/router.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { AGENTS } from '../../domain/agents.ts';
+import { agentLivenessKey, routerReportKey } from '../../domain/discovery/keys.ts';
+import { discoveryEtcdUsersForMachine } from '../../domain/machines/agent.ts';
+import { nodeName } from '../../domain/pki/facts.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
-import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
-import { BORDER, nodeOf, TestDiscovery, WORKERS, type WorkerName } from '../agents/discovery-fixture.ts';
-import { TestBorder } from '../agents/router-fixture.ts';
-import { runHollowKubelet } from './hollow-kubelet.ts';
-import type { TestZone } from './harness.ts';
-import { waitForApiServer } from './model.ts';
+import { runHollowKubelet } from './kubelet.ts';
+import { LocalServers } from './local-servers.ts';
 
-const NAMES = Object.keys(WORKERS) as WorkerName[];
-const CONTROLLERS = ['statefulset', 'deployment', 'replicaset', 'endpointslice', 'garbage-collector'];
+export const INSTANCE_IDS = {
+  'border-0': 'i-0b00000000000000a',
+  'director-0': 'i-0d00000000000000d',
+  'worker-0': 'i-0aaaaaaaaaaaaaaaa',
+  'worker-1': 'i-0bbbbbbbbbbbbbbbb',
+} as const;
+
+const CONTROLLERS = [
+  'statefulset',
+  'deployment',
+  'replicaset',
+  'endpointslice',
+  'garbage-collector',
+  'namespace',
+];
 /** The same API rate limits as on directors. */
 const RATE = ['--kube-api-qps=300', '--kube-api-burst=600'];
-/** Pod address ranges that are local to this machine, each large enough for thousands of instances. */
-type PodRanges = Readonly<Record<WorkerName, `${string}.0.0/16`>>;
-const ON_LOOPBACK: PodRanges = { a: '127.16.0.0/16', b: '127.17.0.0/16' };
 
-export class HollowZone implements TestZone {
-  readonly workers: readonly WorkerNode[] = NAMES.map((name, slot) => ({
-    machine: `worker-${slot}`,
-    instanceId: WORKERS[name].instanceId,
+export interface HollowZoneOptions {
+  /** A local /16 for the pods of each worker node. Default: loopback ranges, which cannot be endpoints of a Service. */
+  readonly podRanges?: readonly string[];
+  /** The router's port on 127.0.0.1. Default: any free port. */
+  readonly httpPort?: number;
+}
+
+export class HollowZone {
+  readonly workers: readonly WorkerNode[] = (['worker-0', 'worker-1'] as const).map((machine, slot) => ({
+    machine,
+    instanceId: INSTANCE_IDS[machine],
     groups: [],
     availabilityZone: `az-${slot}`,
   }));
-  readonly access: ServicesAccess;
+  readonly access: Omit<ZoneConnectionSettings, 'backups'>;
   /** The entry point for requests. */
-  readonly border: TestBorder;
-  readonly #podRanges: PodRanges;
-  readonly #plane: ControlPlane;
-  readonly #discovery: TestDiscovery;
-  readonly #children: ChildProcess[] = [];
+  readonly router: { readonly httpPort: number; readonly haproxy: HaproxyProcess };
+  readonly #podRanges: readonly string[];
+  readonly #servers: LocalServers;
   readonly #stopping = new AbortController();
-  #running: Promise<unknown> = Promise.resolve();
+  readonly #agents: Promise<unknown>[] = [];
 
   private constructor(
-    plane: ControlPlane,
-    discovery: TestDiscovery,
-    border: TestBorder,
-    access: ServicesAccess,
-    podRanges: PodRanges,
+    servers: LocalServers,
+    access: HollowZone['access'],
+    router: HollowZone['router'],
+    podRanges: readonly string[],
   ) {
-    this.#podRanges = podRanges;
-    this.#plane = plane;
-    this.#discovery = discovery;
-    this.border = border;
+    this.#servers = servers;
     this.access = access;
+    this.router = router;
+    this.#podRanges = podRanges;
   }
 
-  /** @param podRanges default: loopback ranges, which cannot be the endpoints of a Kubernetes Service */
-  static async make(podRanges = ON_LOOPBACK): Promise<HollowZone> {
-    const [plane, discovery] = await Promise.all([startControlPlane(), TestDiscovery.start()]);
-    const { runner, border, a, b } = await discovery.members();
-    await runner.create(border);
-    for (const [name, member] of Object.entries({ a, b }) as [WorkerName, typeof a][])
-      await runner.create({ ...member, plan: { ...member.plan, podCidr: podRanges[name] } });
-    const access = {
-      kubernetes: plane.access.kubernetes,
-      discovery: await discovery.access('border', BORDER, 'discovery-operator'),
-    };
-    return new HollowZone(plane, discovery, await TestBorder.start(discovery), access, podRanges);
+  static async make({
+    podRanges = ['127.16.0.0/16', '127.17.0.0/16'],
+    httpPort,
+  }: HollowZoneOptions = {}): Promise<HollowZone> {
+    const servers = await LocalServers.create();
+    const etcd = await servers.startEtcd('etcd');
+    const discovery = { ...(await servers.startEtcd('discovery')), ...servers.issue('root') };
+    const kubernetes = await servers.startApiServer(etcd);
+    const haproxy = new HaproxyProcess(
+      await obtainToolByName('haproxy'),
+      join(servers.folder, 'master.sock'),
+    );
+    const router = { haproxy, httpPort: httpPort ?? (await findFreeLocalPort()) };
+    return new HollowZone(servers, { kubernetes, etcd, discovery }, router, podRanges);
   }
 
   async start(): Promise<void> {
-    const { kubernetes } = this.access;
-    const { signal } = this.#stopping;
-    await waitForApiServer(kubernetes);
-    const { kubeconfig } = this;
+    await this.#enableDiscoveryUsers();
+    await this.#startBorder();
+    // The controllers exit if they start before the API server is ready.
+    await this.#servers.whenReady(async () => {
+      const { status } = await sendApiServerGetRequest(
+        this.access.kubernetes,
+        '/readyz',
+        AbortSignal.timeout(5_000),
+      );
+      if (status !== 200) throw new Error(`The API server is not ready: /readyz answers ${status}`);
+    });
     this.#writeKubeconfig();
-    const options = [`--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0'];
+    const options = [`--kubeconfig=${this.kubeconfig}`, '--leader-elect=false', '--secure-port=0'];
     const controllers = CONTROLLERS.map((name) => `${name}-controller`).join(',');
     await this.run('kube-controller-manager', [...options, ...RATE, `--controllers=${controllers}`]);
     await this.run('kube-scheduler', options);
-    await Promise.all(NAMES.map((name, slot) => this.#join(name, slot)));
-    this.#running = Promise.all(
-      NAMES.flatMap((name) => [
-        runHollowKubelet({
-          node: nodeOf(name),
-          podCidr: this.#podRanges[name],
-          access: kubernetes,
-          api: new KubernetesApi(kubeconfig),
-          signal,
-        }),
-        this.#announce(name, new KubernetesApi(kubeconfig)),
-      ]),
-    );
+    for (const [slot, worker] of this.workers.entries()) await this.#startWorkerNode(worker, slot);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
-    for (const child of this.#children) {
-      child.kill('SIGKILL');
-      await once(child, 'exit');
-    }
-    await this.border.stop();
-    await this.#discovery.stop();
-    await this.#plane.stop();
+    await Promise.all(this.#agents);
+    await this.#servers.stop();
   }
 
   /** The path of an administrator's kubeconfig. */
   get kubeconfig(): string {
-    return join(this.#discovery.folder, 'kubeconfig');
+    return join(this.#servers.folder, 'kubeconfig');
   }
 
   /** Starts another process, which is stopped with the zone. */
-  async run(tool: ToolName, args: readonly string[]): Promise<void> {
-    const stdio = process.env['HOLLOW_LOG'] ? 'inherit' : 'ignore';
-    this.#children.push(spawn(await obtainToolByName(tool), [...args], { stdio }));
+  run(tool: ToolName, args: readonly string[]): Promise<void> {
+    return this.#servers.run(tool, args);
+  }
+
+  async #enableDiscoveryUsers(): Promise<void> {
+    const root = await this.#servers.whenReady(() => connectToDiscoveryEtcd(this.access.discovery, '/'));
+    await root.auth.userAdd({ name: 'root', options: { no_password: true } });
+    await root.auth.userGrantRole({ user: 'root', role: 'root' });
+    await root.auth.authEnable();
+    root.close();
+  }
+
+  /** Adds a machine to discovery as an operation would. Returns a function that gives each of its agents access. */
+  async #addMember(
+    member: Omit<PlanOf<'discovery-member'>, 'privateIp'>,
+  ): Promise<(certificate: string) => EtcdAccess> {
+    const { discovery } = this.access;
+    const plan = { ...member, privateIp: '127.0.0.1' };
+    const [handler, context] = [
+      discoveryMemberHandler(discovery),
+      { signal: this.#stopping.signal } as HandlerContext,
+    ];
+    await handler.complete?.(await handler.create(plan, context), plan, context);
+    const role = plan.podCidr === undefined ? 'border' : 'worker';
+    const users = discoveryEtcdUsersForMachine({ instanceId: plan.instanceId, role }, AGENTS);
+    return (certificate) => ({
+      ...discovery,
+      ...this.#servers.issue(users[certificate]?.name ?? certificate),
+    });
+  }
+
+  async #startBorder(): Promise<void> {
+    const [{ signal }, { folder }, { haproxy, httpPort }] = [this.#stopping, this.#servers, this.router];
+    const instanceId = INSTANCE_IDS['border-0'];
+    const accessOf = await this.#addMember({ machine: 'border-0', instanceId });
+    const [key, file, access] = [
+      routerReportKey(instanceId),
+      join(folder, 'haproxy.cfg'),
+      accessOf('discovery-router'),
+    ];
+    this.#agents.push(
+      runRoutingTableController({ signal, access: accessOf('discovery-projector') }),
+      runRouter({
+        signal,
+        key,
+        file,
+        haproxy,
+        open: () => connectToDiscoveryEtcd(access, key),
+        servicesAuthority: join(folder, 'services-ca.crt'),
+        settings: { statsSocket: join(folder, 'stats.sock'), bind: '127.0.0.1', httpPort },
+      }),
+    );
+    await this.run('haproxy', ['-W', '-f', file, '-S', `${join(folder, 'master.sock')},mode,600`]);
+    await haproxy.loadedWithin(30_000, ({ current }) => current !== undefined);
+  }
+
+  async #startWorkerNode({ machine, instanceId }: WorkerNode, slot: number): Promise<void> {
+    const { signal } = this.#stopping;
+    const [node, podCidr = ''] = [nodeName({ instanceId, role: 'worker' }), this.#podRanges[slot]];
+    const access = (await this.#addMember({ machine, instanceId, podCidr }))('discovery-node');
+    await this.#registerNode(node, slot);
+    this.#agents.push(
+      runHollowKubelet({
+        node,
+        podCidr,
+        signal,
+        access: this.access.kubernetes,
+        api: new KubernetesApi(this.kubeconfig),
+      }),
+      runRegistrationAgent({
+        node,
+        signal,
+        api: new KubernetesApi(this.kubeconfig),
+        bootId: 'this',
+        files: new MachineFiles(this.#servers.folder),
+        open: () => connectToDiscoveryEtcd(access, agentLivenessKey(node)),
+        isMachineStopping: async () => false,
+      }),
+    );
   }
 
   #writeKubeconfig(): void {
@@ -138,9 +223,8 @@ export class HollowZone implements TestZone {
   }
 
   /** Registers a node as its kubelet would, and removes its taints as admission would. */
-  async #join(name: WorkerName, slot: number): Promise<void> {
+  async #registerNode(node: string, slot: number): Promise<void> {
     const { core } = connectKubernetes(this.access.kubernetes, this.#stopping.signal);
-    const node = nodeOf(name);
     const labels = { 'kubernetes.io/hostname': node, 'zonewright.dev/slot': String(slot) };
     await core.createNode({ body: { metadata: { name: node, labels } } });
     const capacity = { cpu: '100', memory: '100Gi', pods: '1000' };
@@ -157,19 +241,5 @@ export class HollowZone implements TestZone {
       },
     });
     await core.patchNode({ name: node, body: { spec: { taints: null } } });
-  }
-
-  async #announce(name: WorkerName, api: KubernetesApi): Promise<void> {
-    const node = nodeOf(name);
-    const access = await this.#discovery.access('worker', WORKERS[name].instanceId, 'discovery-node');
-    await runRegistrationAgent({
-      node,
-      api,
-      bootId: 'this',
-      signal: this.#stopping.signal,
-      files: new MachineFiles(this.#discovery.folder),
-      open: () => connectToDiscoveryEtcd(access, agentLivenessKey(node)),
-      isMachineStopping: async () => false,
-    });
   }
 }

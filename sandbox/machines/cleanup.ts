@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { LIGHT_SANDBOX_INDEX } from '../addresses.ts';
 import { runHostCommand } from '../network/commands.ts';
 import { destroyNetwork } from '../network/destroy.ts';
 import { readSandboxState } from '../state.ts';
@@ -30,7 +31,7 @@ export async function destroySandboxResources(
   await removeMachines(home);
   await rm(volumesFolder(home), { recursive: true, force: true });
   await removeMounts(home);
-  if (index !== undefined) await destroyNetwork(index);
+  if (index !== undefined && index !== LIGHT_SANDBOX_INDEX) await destroyNetwork(index);
 }
 
 /** Kills all machines of a sandbox and removes their disks and cgroups. Idempotent. */

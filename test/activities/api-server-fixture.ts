@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sendApiServerGetRequest, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
 import type { TestEtcd } from './etcd-fixture.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';

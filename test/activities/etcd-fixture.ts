@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { connectEtcd, type EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchEtcdSettings } from '../../activities/etcd/scratch.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';

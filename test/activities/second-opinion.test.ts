@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';

@@ -10,10 +10,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { serviceAnswerQueries } from '../../activities/service/answer-queries.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
 import type { ServiceRoute } from '../../domain/discovery/values.ts';
-import { unpackHaproxy } from '../agents/haproxy.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { until } from '../system/until.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-answers-'));
@@ -43,8 +43,8 @@ before(async () => {
     file,
     renderHaproxy(routes, { statsSocket: join(folder, 'stats'), bind: '127.0.0.1', httpPort }),
   );
-  const [program, ...args] = await unpackHaproxy(folder);
-  haproxy = spawn(program, [...args, '-db', '-f', file], { stdio: 'ignore' });
+  const program = await obtainToolByName('haproxy');
+  haproxy = spawn(program, ['-db', '-f', file], { stdio: 'ignore' });
   await until(
     'HAProxy to route',
     30,

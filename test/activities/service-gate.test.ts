@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { metricGateQueries } from '../../activities/service/metric-gate-queries.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
 import { inActivity, retryActivity } from './run-handler.ts';

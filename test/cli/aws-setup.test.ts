@@ -9,7 +9,7 @@ import { CloudFormationClient, type StackEvent } from '@aws-sdk/client-cloudform
 import { GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
 import { DeleteAliasCommand } from '@aws-sdk/client-kms';
 import { parse, stringify } from 'yaml';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import {
   executeChangeSet,
   discardChangeSet,

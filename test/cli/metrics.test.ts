@@ -5,7 +5,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { MetricsExporter } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { backupFolder, backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
 import { OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
 import { webhookSignature } from '../../clients/notify/send.ts';

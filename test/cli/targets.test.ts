@@ -14,7 +14,7 @@ import { stringify } from 'yaml';
 import { newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';

@@ -1,7 +1,7 @@
 /** A user finds and controls toy operations in the Temporal UI. `test/zone/temporal-ui.test.ts` does so for a real roll. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { blockedOperationsLink } from '../../connections/temporal-ui.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { explain, ToyRuntime, waitForQuestion } from '../workflows/toy-runtime.ts';

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import type { PayloadEncryptionSettings } from '../../domain/payload-encryption.ts';

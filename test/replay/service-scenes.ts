@@ -2,7 +2,7 @@
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { HollowZone } from '../services/hollow-zone.ts';
+import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../services/harness.ts';
 import { recordHistory } from './histories.ts';
 

@@ -12,7 +12,7 @@ import { IAMClient } from '@aws-sdk/client-iam';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { AwsBehaviorMiddleware } from '../../sandbox/aws/proxy/call.ts';
 import type { FaultInput, Faults } from '../../sandbox/aws/proxy/faults.ts';
 import { openAwsProxy, type AwsProxy } from '../../sandbox/aws/proxy/open.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { sandboxContextFile } from '../../domain/context.ts';
 import { reservedSandboxIndex } from '../../sandbox/addresses.ts';
 import { stopSandbox } from '../../sandbox/down.ts';
@@ -80,6 +80,27 @@ describe('up()', { timeout: 60_000 }, () => {
     );
     assert.ok(now.processes.every(({ residentBytes = 0 }) => residentBytes > 1e6));
     assert.ok(!JSON.stringify(now).includes(state.secretAccessKey));
+  });
+
+  test('starts a service while another is still being prepared, and reports that it has not finished', async () => {
+    const oneStarted = Promise.withResolvers<void>();
+    const prepare = async () => {
+      await oneStarted.promise;
+      assert.match((await getSandboxStatus({ home })).repair ?? '', /has not finished starting/);
+    };
+    const slow = { ...httpService('slow', await findFreeLocalPort()), prepare };
+    const onProgress = ({ step, state }: SandboxProgress) =>
+      step === 'one' && state === 'done' && oneStarted.resolve();
+    await start([slow, httpService('one', await findFreeLocalPort())], { onProgress });
+    assert.equal((await getSandboxStatus({ home })).state, 'up');
+  });
+
+  test('replaces a sandbox whose start was killed', async () => {
+    const one = httpService('one', await findFreeLocalPort());
+    const first = await start([one]);
+    writeFileSync(sandboxStatePath(home), JSON.stringify({ ...first, starting: true }));
+    assert.notEqual((await start([one])).id, first.id);
+    assert.ok(!first.processes.some(isAlive));
   });
 
   test('refuses to start a sandbox that is already up', async () => {
@@ -314,7 +335,7 @@ test('assertHostRequirements() refuses other systems, other users and full disks
   assert.equal(refusal({}), 'none');
   assert.match(
     refusal({ platform: 'darwin' }),
-    /^not-linux: .* on "darwin": expected Linux; run "docker compose up sandbox-ui"/,
+    /^not-linux: .* on "darwin": expected Linux; "zonewright start" prints a container command/,
   );
   assert.match(refusal({ uid: 1000 }), /^not-root: .* as user 1000: expected root/);
   assert.match(

@@ -6,7 +6,7 @@ import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';
-import { HollowZone } from './hollow-zone.ts';
+import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from './harness.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
@@ -37,11 +37,11 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
 
   test('a roll loses no request, and the new version serves afterwards', async () => {
     await roll('web:1');
-    const url = `http://127.0.0.1:${lab.zone.border.httpPort}/`;
+    const url = `http://127.0.0.1:${lab.zone.router.httpPort}/`;
     const host = `web.${lab.zoneState.domain}`;
     const asked = { url, host, rate: 50, timeoutMs: 10_000 };
     const loads = [true, false].map((keepAlive) => startHttpLoadGenerator({ ...asked, keepAlive }));
-    const router = async () => (await lab.zone.border.process.loaded()).current?.pid;
+    const router = async () => (await lab.zone.router.haproxy.loaded()).current?.pid;
     const before = await router();
     const { instances, stopped } = await roll('web:2');
     assert.equal(await router(), before, 'HAProxy must not be reloaded');

@@ -1,6 +1,6 @@
 /** Commands that cannot work on this host fail before they start anything, and say what is needed. */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync, spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -51,11 +51,28 @@ describe('sandbox up', { skip: !isRoot && 'needs root to switch users' }, () => 
       if (verb === 'up') {
         assertRefused(
           result,
-          /^error: Cannot start the sandbox as user 65534: expected root; run "docker compose up sandbox-ui" or use real accounts/m,
+          /^error: Cannot start the sandbox as user 65534: expected root; "zonewright start --light" runs a demo without machines/m,
         );
       } else assert.deepEqual([result.code, result.stdout], [0, 'There was no sandbox\n'], result.stderr);
       assertNothingStarted(home);
     }
+  });
+
+  test('the demo refuses a root without privileges before it downloads anything, and names the light demo', (t) => {
+    const { folder, home, env } = emptyHomes(t);
+    const cache = join(folder, 'cache');
+    const command = [process.execPath, join(import.meta.dirname, '../../clients/cli/main.ts'), 'start'];
+    const { status, ...output } = spawnSync(
+      'setpriv',
+      ['--bounding-set=-sys_admin', '--inh-caps=-sys_admin', ...command],
+      {
+        env: { ...process.env, ...env, ZONEWRIGHT_CACHE: cache },
+        encoding: 'utf8',
+      },
+    );
+    assertRefused({ ...output, code: status }, /the right to create namespaces.*start --light/);
+    assertNothingStarted(home);
+    assert.ok(!existsSync(join(cache, 'tools')));
   });
 
   test('refuses a disk with too little free space', async (t) => {

@@ -21,8 +21,7 @@ import type { ContextFile } from '../../domain/context.ts';
 import { choosePorts } from '../../sandbox/addresses.ts';
 import { SandboxError } from '../../sandbox/errors.ts';
 import { isTcpReady } from '../../sandbox/probes.ts';
-import { obtainAllTools } from '../../toolchain/index.ts';
-import { unpackHaproxy } from '../agents/haproxy.ts';
+import { obtainToolByName, obtainAllTools } from '../../toolchain/index.ts';
 
 /** The optional tools of a cluster, for `skipWithout`. */
 export const CLUSTER_TOOLS = ['temporal-server', 'temporal-sql-tool', 'postgresql'] as const;
@@ -240,7 +239,7 @@ export class TemporalCluster implements AsyncDisposable {
       '',
     ];
     const file = this.#write('haproxy.cfg', config.join('\n'));
-    this.#spawn('haproxy', [...(await unpackHaproxy(this.folder)), '-db', '-f', file]);
+    this.#spawn('haproxy', [await obtainToolByName('haproxy'), '-db', '-f', file]);
     await this.#waitFor('haproxy', () => isTcpReady(this.address));
   }
 

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { Agent, fetch } from 'undici';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { fetchHttps } from '../agents/acme-fixture.ts';
 import { Browser, type Page } from '../agents/browser.ts';

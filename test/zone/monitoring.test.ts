@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { RENEWAL_OVERDUE_METRIC } from '../../domain/machines/monitoring.ts';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, until } from '../system/cli.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { NetnsServerProcess } from '../../sandbox/dns/child.ts';
 import { internetNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxContextFile, sandboxHomeFromEnv } from '../../domain/context.ts';

@@ -196,7 +196,7 @@ async function readThroughTunnel(
   read: (tunnel: LogTunnel) => Promise<void>,
 ): Promise<ExitCode> {
   const { withSsh } = await import('../../access/ssh.ts');
-  const { findFreeLocalPort } = await import('../../access/free-port.ts');
+  const { findFreeLocalPort } = await import('../../../connections/free-port.ts');
   const { openTunnel } = await import('../../access/tunnel.ts');
   const { waitForShutdownSignal } = await import('../../shutdown-signal.ts');
   const { LOG_STORE_MACHINE } = await import('../../../domain/machines/logs.ts');

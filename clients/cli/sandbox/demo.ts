@@ -10,6 +10,7 @@ import {
   type LoadTestReport,
 } from '../../../sandbox/load/load.ts';
 import { mergeLoadTestReports } from '../../../sandbox/load/merge-reports.ts';
+import { readSandboxState } from '../../../sandbox/state.ts';
 import { formatDuration } from '../../terminal/output.ts';
 import { commandLine, formatCommandsWithComments, displayPath } from '../shell/invocation.ts';
 import type { CommandResult, DemoNarrator } from './narrator.ts';
@@ -18,11 +19,12 @@ const SERVICES = join(CODE_ROOT, 'examples/services.yml');
 /** Name of the service in `examples/services.yml`. */
 export const DEMO_SERVICE = 'web';
 const REQUESTS_PER_SECOND = 200;
+export const DEMO_LOAD = `${REQUESTS_PER_SECOND} requests a second`;
 
 export interface DemoZone {
   readonly zone: string;
   readonly domain: string;
-  /** Elastic IP address of the first border. */
+  /** Elastic IP address of the first border, or the address and port of a light sandbox's router. */
   readonly border: string;
   /** Whether the zone file allows SSH, which tunnels and logs need. */
   readonly allowsSsh: boolean;
@@ -35,11 +37,17 @@ export interface DemoResult {
   readonly load?: LoadTestReport;
 }
 
-interface Chapter {
+export interface Chapter {
   readonly title: string;
   readonly args: readonly string[];
   /** Whether requests are sent to the service while the command runs. */
   readonly underLoad?: boolean;
+  /** The key of the command's result. Default: the command's name. */
+  readonly name?: string;
+  readonly before?: () => Promise<void>;
+  readonly meanwhile?: (commandEnded: AbortSignal) => Promise<void>;
+  /** Runs if the command succeeded, while requests are still sent. */
+  readonly after?: () => Promise<void>;
 }
 
 const BAKE_TITLE = '1/6 Bake a machine image, and test it on a second machine';
@@ -68,15 +76,14 @@ export function createDemoZone(narrator: DemoNarrator, file: string): Promise<Co
  *
  * @param home folder to write the second version of the example service to
  */
-function chapters({ zone }: DemoZone, home: string): readonly Chapter[] {
-  const load = `${REQUESTS_PER_SECOND} requests a second`;
+export function fullChapters({ zone }: DemoZone, home: string): readonly Chapter[] {
   return [
     {
       title: 'Deploy a service with five instances',
       args: ['service', 'apply', displayPath(SERVICES), '--zone', zone, '--soak', '1s', '--yes'],
     },
     {
-      title: `3/6 Roll the service to a new version, under ${load}`,
+      title: `3/6 Roll the service to a new version, under ${DEMO_LOAD}`,
       args: [
         'service',
         'roll',
@@ -93,7 +100,7 @@ function chapters({ zone }: DemoZone, home: string): readonly Chapter[] {
     { title: '4/6 Back up etcd, and verify the backup by restoring it', args: ['etcd', 'backup', zone] },
     { title: '5/6 Join a worker node', args: ['node', 'join', zone, '--yes'] },
     {
-      title: `6/6 Drain and remove a worker node, under ${load}`,
+      title: `6/6 Drain and remove a worker node, under ${DEMO_LOAD}`,
       args: ['node', 'remove', zone, 'worker-0', '--yes'],
       underLoad: true,
     },
@@ -111,22 +118,25 @@ function writeSecondVersion(home: string): string {
 export async function runDemoOperations(
   narrator: DemoNarrator,
   zone: DemoZone,
-  home: string,
+  chapters: readonly Chapter[],
 ): Promise<DemoResult> {
   const results: Record<string, unknown> = {};
   const reports: LoadTestReport[] = [];
   let code: ExitCode = EXIT.done;
-  for (const { title, args, underLoad } of chapters(zone, home)) {
-    narrator.print(`\n── ${title}\n$ ${commandLine(args)}`);
-    const name = args.slice(0, 2).join(' ');
+  for (const chapter of chapters) {
+    const { title, args, underLoad, name = args.slice(0, 2).join(' ') } = chapter;
+    narrator.print(`\n── ${title}`);
+    await chapter.before?.();
     const load = underLoad === true ? sendRequests(zone) : undefined;
     const began = performance.now();
-    const result = await narrator.run(args);
+    const result = await runChapter(narrator, chapter).catch(async (error: unknown) => {
+      await load?.stop();
+      throw error;
+    });
     const took = formatDuration(performance.now() - began);
     const report = await load?.stop();
     code = result.code;
     results[name] = result.document;
-    if (result.text !== '') narrator.print(indentLines(result.text));
     if (report !== undefined) {
       reports.push(report);
       narrator.print(`  ${loadText(report)}`);
@@ -137,6 +147,21 @@ export async function runDemoOperations(
   }
   const load = mergeLoadTestReports(reports);
   return { code, results, ...(load === undefined ? {} : { load }) };
+}
+
+async function runChapter(
+  narrator: DemoNarrator,
+  { args, meanwhile, after }: Chapter,
+): Promise<CommandResult> {
+  narrator.print(`$ ${commandLine(args)}`);
+  const ended = new AbortController();
+  const [result] = await Promise.all([
+    narrator.run(args).finally(() => ended.abort()),
+    meanwhile?.(ended.signal),
+  ]);
+  if (result.text !== '') narrator.print(indentLines(result.text));
+  if (result.code === EXIT.done) await after?.();
+  return result;
 }
 
 export const indentLines = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');
@@ -176,6 +201,8 @@ export interface DemoNextStepsOptions {
   readonly hasService: boolean;
   /** The context that the user's own commands would use. */
   readonly userContext: string | undefined;
+  /** In a light sandbox: the command line of a kubectl that reaches the zone. */
+  readonly lightKubectl: string | undefined;
 }
 
 /** Commands to try in the zone that the demo leaves running. */
@@ -183,7 +210,7 @@ export function formatDemoNextSteps(
   { zone, domain, border, allowsSsh }: DemoZone,
   options: DemoNextStepsOptions,
 ): string {
-  const { temporalUi, hasService, userContext = 'sandbox' } = options;
+  const { temporalUi, hasService, lightKubectl, userContext = 'sandbox' } = options;
   const hints: [applies: boolean, command: string, comment: string][] = [
     [
       userContext !== 'sandbox',
@@ -195,21 +222,28 @@ export function formatDemoNextSteps(
     [allowsSsh, commandLine(['zone', 'tunnel', zone, '--', 'kubectl', 'get', 'nodes']), 'use kubectl'],
     [true, commandLine(['op', 'list', '--all']), 'list the operations'],
     [true, commandLine(['etcd', 'backups', zone]), 'list the backups'],
-    [true, commandLine(['zone', 'destroy', zone]), 'delete the zone'],
-    [true, commandLine(['sandbox', 'down']), 'stop everything; keeps baked images'],
+    [!lightKubectl, commandLine(['zone', 'destroy', zone]), 'delete the zone'],
+    [
+      true,
+      commandLine(['sandbox', 'down']),
+      lightKubectl ? 'stop everything' : 'stop everything; keeps baked images',
+    ],
   ];
   return [
     '',
     `${domain} keeps running. The Temporal UI shows every workflow: ${temporalUi}`,
-    process.env['SUDO_USER'] === undefined ? 'Try:' : 'Try, in a root shell:',
+    process.env['SUDO_USER'] === undefined || process.getuid?.() !== 0 ? 'Try:' : 'Try, in a root shell:',
     ...formatCommandsWithComments(
       hints.filter(([applies]) => applies).map(([, command, comment]) => [command, comment]),
     ),
+    ...(lightKubectl ? [`  ${lightKubectl} get pods`] : []),
   ].join('\n');
 }
 
 /** Extracts what the demo needs from a zone manifest. @throws {Error} if no border has an Elastic IP address */
 export function demoZoneOf({ zone, domain, made, spec }: ZoneManifest): DemoZone {
+  const light = readSandboxState()?.light;
+  if (light) return { zone, domain, border: `127.0.0.1:${light.routerPort}`, allowsSsh: false };
   const association = made.find(({ kind }) => kind === 'elastic-ip-association');
   const allocation = (association?.plan as { allocationId?: string } | undefined)?.allocationId;
   const ip = made.find(({ kind, ref }) => kind === 'elastic-ip' && ref?.id === allocation)?.ref?.['publicIp'];

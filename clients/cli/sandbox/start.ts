@@ -1,6 +1,6 @@
 /**
- * `zonewright start` (`npm start`): the demo. It starts the sandbox and runs the six workflows in it. With `--once` it takes
- * everything down afterwards. A failed request makes it exit with 1.
+ * `zonewright start` (`npm start`): the demo. It starts the sandbox and runs the six workflows in it, or the light demo if
+ * the user is not root. With `--once` it takes everything down afterwards. A failed request makes it exit with 1.
  */
 import { join } from 'node:path';
 import type { CliCommand } from '../shared/command.ts';
@@ -10,12 +10,15 @@ import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { ToolProgress } from '../../../toolchain/index.ts';
 import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
 import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
+import { quoteShellWord } from '../shell/invocation.ts';
+import type { Chapter } from './demo.ts';
 import type { DemoNarrator, DemoCommandRunner } from './narrator.ts';
 import { runCommand } from '../run.ts';
 import { runInterruptible } from './commands.ts';
 
 interface StartCommandOptions {
   readonly once?: boolean;
+  readonly light?: boolean;
   readonly zoneOnly?: boolean;
   readonly verbose?: boolean;
   readonly file?: string;
@@ -25,6 +28,7 @@ interface Demo {
   readonly output: Output;
   readonly narrator: DemoNarrator;
   readonly options: StartCommandOptions;
+  readonly light: boolean;
   readonly file: string;
   readonly read: LoadedZoneSpec;
   /** The context that the user has selected for their own commands. */
@@ -39,6 +43,9 @@ const EXAMPLE = join(CODE_ROOT, 'examples/zone.yaml');
  */
 const AWS_SPEED = 5;
 
+const NO_OTHER_SANDBOX =
+  'no running sandbox; run "zonewright sandbox down", or set ZONEWRIGHT_SANDBOX_HOME to another folder';
+
 /**
  * Adds the `start` command, which runs the demo.
  *
@@ -49,6 +56,7 @@ export function addStartCommand(program: CliCommand, build: () => CliCommand): v
   program
     .command('start')
     .option('--once', 'stop the sandbox when the demo ends')
+    .option('--light', 'run a shorter demo with simulated kubelets (default: only without root)')
     .option('--file <zone-file>', 'the zone to create (default: the example zone)')
     .option('--zone-only', 'stop once the zone is created')
     .option('--verbose', 'also print the plans and every step')
@@ -72,11 +80,19 @@ async function start(
   process.env['ZONEWRIGHT_CONTEXT'] = SANDBOX_CONTEXT_NAME;
   // Validate the file before anything starts.
   const read = await readZoneSpec(file);
-  const demo: Demo = { output, narrator, options, file, read, userContext };
+  const demo: Demo = {
+    output,
+    narrator,
+    options,
+    light: await wantsLightDemo(options),
+    file,
+    read,
+    userContext,
+  };
   try {
     await ensureUp(demo);
     try {
-      return await runDemo(demo);
+      return await (demo.light ? runLightDemo(demo) : runDemo(demo));
     } finally {
       if (once) await takeDown(narrator);
     }
@@ -85,22 +101,67 @@ async function start(
   }
 }
 
+/** @throws {ClientError} if the options contradict each other, or the sandbox that is running */
+async function wantsLightDemo({ light: asked, file }: StartCommandOptions): Promise<boolean> {
+  const { sandboxHome } = await import('../../../sandbox/state.ts');
+  const { isLightSandbox } = await import('../../../sandbox/up.ts');
+  const light = asked ?? process.getuid?.() !== 0;
+  if (light && file !== undefined)
+    throw new ClientError(EXIT.usage, `Cannot create the zone of "${file}": the light demo has no machines`, {
+      expectation: 'root and no --light, or no --file',
+    });
+  if (isLightSandbox(sandboxHome()) === !light)
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot start this demo: a ${light ? 'full' : 'light'} sandbox is running in "${sandboxHome()}"`,
+      { expectation: NO_OTHER_SANDBOX },
+    );
+  return light;
+}
+
+async function runLightDemo(demo: Demo): Promise<ExitCode> {
+  const { narrator, options } = demo;
+  const { readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
+  const { demoZoneOf } = await import('./demo.ts');
+  const { howToGetFullDemo, lightChapters } = await import('./light-demo.ts');
+  narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
+  const manifest = await activeZone(demo.read);
+  if (manifest === undefined)
+    throw new ClientError(EXIT.refused, 'Cannot run the light demo: its zone was destroyed', {
+      expectation: NO_OTHER_SANDBOX,
+    });
+  if (options.zoneOnly === true || (await hasDemoService(manifest))) return showExistingZone(demo, manifest);
+  const chapters = await lightChapters({
+    narrator,
+    zone: demoZoneOf(manifest),
+    home: sandboxHome(),
+    once: options.once === true,
+  });
+  const code = await runChapters(demo, manifest, summaryOf(manifest), chapters);
+  narrator.print(`\n${howToGetFullDemo()}`);
+  return code;
+}
+
+const summaryOf = ({ zone, domain, state, createdAt }: ZoneManifest) => ({ zone, domain, state, createdAt });
+
+async function showExistingZone(demo: Demo, manifest: ZoneManifest): Promise<ExitCode> {
+  const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
+  demo.output.result(
+    withDeprecatedStartFields({ format: 'start/1', zone: summaryOf(manifest) }),
+    `${manifest.domain} already exists (created ${manifest.createdAt})`,
+  );
+  await printHints(demo, manifest);
+  return EXIT.done;
+}
+
 async function runDemo(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
   const { readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
   const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
-  const { createDemoZone, demoZoneOf, indentLines, runDemoOperations } = await import('./demo.ts');
+  const { createDemoZone, demoZoneOf, fullChapters, indentLines } = await import('./demo.ts');
   narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
   const existing = await activeZone(read);
-  if (existing !== undefined) {
-    const { zone, domain, state, createdAt } = existing;
-    output.result(
-      withDeprecatedStartFields({ format: 'start/1', zone: { zone, domain, state, createdAt } }),
-      `${domain} already exists (created ${createdAt})`,
-    );
-    await printHints(demo, existing);
-    return EXIT.done;
-  }
+  if (existing !== undefined) return showExistingZone(demo, existing);
   const created = await createDemoZone(narrator, file);
   const manifest = created.code === EXIT.done ? await activeZone(read) : undefined;
   if (manifest !== undefined && options.zoneOnly !== true) narrator.print(indentLines(created.text));
@@ -115,32 +176,57 @@ async function runDemo(demo: Demo): Promise<ExitCode> {
     if (manifest !== undefined) await printHints(demo, manifest);
     return created.code;
   }
-  const { code, results, load } = await runDemoOperations(narrator, demoZoneOf(manifest), sandboxHome());
+  return runChapters(demo, manifest, created.document, fullChapters(demoZoneOf(manifest), sandboxHome()));
+}
+
+/** @param zone the field `zone` of the JSON document */
+async function runChapters(
+  demo: Demo,
+  manifest: ZoneManifest,
+  zone: unknown,
+  chapters: readonly Chapter[],
+): Promise<ExitCode> {
+  const { output, narrator } = demo;
+  const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
+  const { demoZoneOf, runDemoOperations } = await import('./demo.ts');
+  const { code, results, load } = await runDemoOperations(narrator, demoZoneOf(manifest), chapters);
+  const success = demo.light ? 'every step went as planned' : 'every operation succeeded';
   narrator.print(
     `\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`,
   );
   const requests = load === undefined ? '' : `; ${load.sent} requests, ${load.failed} failed`;
   output.result(
-    withDeprecatedStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
-    `${manifest.domain}: ${code === EXIT.done ? 'every operation succeeded' : 'the last step did not succeed'}${requests}`,
+    withDeprecatedStartFields({ format: 'start/1', zone, results, load: load ?? null }),
+    `${manifest.domain}: ${code === EXIT.done ? success : 'the last step did not succeed'}${requests}`,
   );
   if (code === EXIT.done) await printHints(demo, manifest);
   return code;
 }
 
-async function printHints({ narrator, options, userContext }: Demo, manifest: ZoneManifest): Promise<void> {
-  if (options.once === true) return;
+async function hasDemoService({ zone }: ZoneManifest): Promise<boolean> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readZoneState } = await import('../../services/zone-state.ts');
-  const { formatDemoNextSteps, demoZoneOf, DEMO_SERVICE } = await import('./demo.ts');
-  const context = loadContext();
-  const { recorded } = await readZoneState(context, manifest.zone);
-  const temporalUi = context.temporal.ui ?? '';
+  const { DEMO_SERVICE } = await import('./demo.ts');
+  return DEMO_SERVICE in (await readZoneState(loadContext(), zone)).recorded;
+}
+
+async function printHints(
+  { narrator, options, light, userContext }: Demo,
+  manifest: ZoneManifest,
+): Promise<void> {
+  if (options.once === true) return;
+  const { lightKubeconfig, readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
+  const { obtainToolByName } = await import('../../../toolchain/index.ts');
+  const { formatDemoNextSteps, demoZoneOf } = await import('./demo.ts');
+  const kubectl = light
+    ? [await obtainToolByName('kubectl'), '--kubeconfig', lightKubeconfig(sandboxHome())]
+    : undefined;
   narrator.print(
     formatDemoNextSteps(demoZoneOf(manifest), {
-      temporalUi,
-      hasService: DEMO_SERVICE in recorded,
+      temporalUi: readSandboxState()?.temporalUi ?? '',
+      hasService: await hasDemoService(manifest),
       userContext,
+      lightKubectl: kubectl?.map(quoteShellWord).join(' '),
     }),
   );
 }
@@ -155,23 +241,23 @@ async function ensureUp(demo: Demo): Promise<void> {
   const { narrator, options } = demo;
   const { getSandboxStatus } = await import('../../../sandbox/status.ts');
   const { assertHostRequirements, readLocalSystemInfo } = await import('../../../sandbox/preflight.ts');
-  const { state, home, processes } = await getSandboxStatus();
-  const wasRunning = processes.some(({ alive }) => alive);
+  const { state, home, processes, sandbox } = await getSandboxStatus();
+  const wasRunning = sandbox?.starting !== true && processes.some(({ alive }) => alive);
   if (options.once === true && wasRunning) {
     throw new ClientError(
       EXIT.refused,
       `Cannot use --once: it would stop the sandbox that is already running in "${home}"`,
-      {
-        expectation:
-          'no running sandbox; run "zonewright sandbox down", or set ZONEWRIGHT_SANDBOX_HOME to another folder',
-      },
+      { expectation: NO_OTHER_SANDBOX },
     );
   }
   if (state === 'up') return;
   // Check the prerequisites first, to avoid useless downloads on a machine that cannot run the sandbox.
-  assertHostRequirements(await readLocalSystemInfo(home), home);
+  assertHostRequirements(await readLocalSystemInfo(home), home, demo.light);
+  const { WHAT_IS_SIMULATED } = await import('./light-demo.ts');
   narrator.print(
-    `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
+    demo.light
+      ? `── Start the light sandbox, which needs no root\n${WHAT_IS_SIMULATED}`
+      : `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
   );
   try {
     await runInterruptible((signal) => startSandbox(demo, signal));
@@ -197,20 +283,24 @@ async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void>
     isFirst = false;
     narrator.detail(`  tools: ${line}`);
   });
-  const tasks = [
-    bringSandboxUp({
-      signal,
-      speed: AWS_SPEED,
-      onToolProgress,
-      onProgress: ({ step, state, elapsedMs }) => {
-        if (state === 'done') narrator.print(`  ✓ ${step} (${formatDuration(elapsedMs)})`);
-        else narrator.detail(`  starting ${step}`);
-      },
-    }).then(() => narrator.detail("  preparing the image's recipe")),
-    prepareRecipe(demo, onToolProgress, signal),
-    // The commands that the demo suggests at the end need ssh.
-    ...(options.once === true ? [] : [installSsh({ onProgress: onToolProgress, signal })]),
-  ];
+  const hostReady = Promise.withResolvers<void>();
+  const sandbox = bringSandboxUp({
+    signal,
+    light: demo.light,
+    speed: AWS_SPEED,
+    onToolProgress,
+    onHostReady: hostReady.resolve,
+    onProgress: ({ step, state, elapsedMs }) => {
+      if (state === 'done') narrator.print(`  ✓ ${step} (${formatDuration(elapsedMs)})`);
+      else narrator.detail(`  starting ${step}`);
+    },
+  });
+  const checked = Promise.race([hostReady.promise, sandbox]);
+  const tasks: Promise<unknown>[] = [sandbox, checked];
+  if (!demo.light) tasks.push(checked.then(() => prepareRecipe(demo, onToolProgress, signal)));
+  // The commands that the demo suggests at the end need ssh.
+  if (!demo.light && options.once !== true)
+    tasks.push(checked.then(() => installSsh({ onProgress: onToolProgress, signal })));
   try {
     await Promise.all(tasks);
   } catch (error) {
@@ -234,6 +324,7 @@ async function prepareRecipe(
   const { packRecipe } = await import('../../recipes/pack.ts');
   signal.throwIfAborted();
   const began = performance.now();
+  narrator.detail("  packing the image's recipe");
   await packRecipe(recipeFolder, {
     resolveTool: toolResolver({ ...output, progress: (line) => narrator.detail(line) }),
     extras: IMAGE_FEATURES.filter((extra) => spec[extra]),

@@ -3,12 +3,10 @@ import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from
 import { dirname, join } from 'node:path';
 import { cacheFolderOfPackage, ensureCacheFolder } from '../../../toolchain/cache.ts';
 import { obtainAllTools } from '../../../toolchain/index.ts';
-import { executablesOnPath } from '../../../toolchain/on-path.ts';
 import { type ContainerEngine, run } from './engine.ts';
+import { BUILD, CONTAINERFILE, npmFolder } from './node-image.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
-const CONTAINERFILE = join(import.meta.dirname, 'stand-ins.Containerfile');
-const BUILD = ['build', '--pull=never', '--format=docker'];
 
 /** The stand-in for each published image, by repository. */
 const STAND_INS: Readonly<Record<string, string>> = {
@@ -29,7 +27,7 @@ export async function loadStandIns(engine: ContainerEngine, images: readonly str
   const names = ['slim-root', 'node', 'postgresql', 'temporal-server', 'temporal-sql-tool'] as const;
   const { 'slim-root': root, postgresql, ...programs } = await obtainAllTools(names, { pinned: true });
   const prefix = dirname(dirname(realpathSync(postgresql)));
-  const npm = dirname(dirname(realpathSync(executablesOnPath('npm')[0] ?? 'npm')));
+  const npm = npmFolder();
   const mounts = Object.entries({ ...programs, npm, postgresql: prefix }).map(
     ([name, path]) => `--volume=${path}:/tools/${name}:ro`,
   );

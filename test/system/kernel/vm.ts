@@ -19,7 +19,7 @@ const COMMAND_LINE = [
 ].join(' ');
 
 /** Without the vmx or svm CPU flag, `/dev/kvm` may run the firmware but fails to boot a kernel. */
-const ACCELERATION = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', 'utf8'))
+export const ACCELERATION = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', 'utf8'))
   ? ['-accel', 'kvm', '-accel', 'tcg']
   : ['-accel', 'tcg,thread=multi'];
 

@@ -1,0 +1,47 @@
+/** Runs the light demo in a container of Node's official image, which has this checkout or package mounted read-only. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, cpSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { join, relative } from 'node:path';
+import { pipeline } from 'node:stream';
+import { FORWARDED_PORT, UI_PORT } from './container.mjs';
+import { IS_CHECKOUT, ROOT } from './launcher.mjs';
+
+/** The demo runs in a copy, because the mounted `node_modules` has the programs of another system. */
+const COPY = '/opt/zonewright';
+const CLI = join(COPY, 'clients/cli/zonewright');
+
+/**
+ * Runs a command in the copy, and exits if it fails.
+ *
+ * @param {string} command
+ * @param {string[]} args
+ */
+async function run(command, args) {
+  const env = { ...process.env, PATH: `${join(CLI, '..')}:${process.env.PATH}` };
+  const [code] = await once(spawn(command, args, { cwd: COPY, env, stdio: 'inherit' }), 'exit');
+  if (code !== 0) process.exit(code ?? 1);
+}
+
+const flags = process.argv.slice(2);
+const filter = (/** @type {string} */ path) => !/^(node_modules|test|\.git)$/.test(relative(ROOT, path));
+cpSync(ROOT, COPY, { recursive: true, filter });
+// Windows does not keep file modes.
+chmodSync(CLI, 0o755);
+await run('npm', [
+  IS_CHECKOUT ? 'ci' : 'install',
+  '--omit=dev',
+  '--ignore-scripts',
+  '--no-audit',
+  '--no-fund',
+]);
+createServer((client) => pipeline(client, connect(UI_PORT, '127.0.0.1'), client, () => undefined)).listen(
+  FORWARDED_PORT,
+);
+await run(CLI, ['start', '--light', ...flags]);
+if (!flags.includes('--once')) {
+  process.stderr.write('\nThis is a shell in the container. "exit" ends the demo.\n');
+  await run('bash', []);
+}
+process.exit(0);
