@@ -20,11 +20,13 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { obtainAllTools, obtainToolByName, TOOLS } from '../../toolchain/index.ts';
+import { obtainAllTools, TOOLS } from '../../toolchain/index.ts';
 import { zonewright } from '../cli/cli.ts';
 import { CHECKOUT, copyCheckout } from '../project/checkout-copy.ts';
 import { artifactPath } from '../runner/artifacts.ts';
 import { ACCELERATION } from './kernel/vm.ts';
+import { DEBIAN_SUITE, unpackPackages } from '../../toolchain/debian-archive.ts';
+import { runCommand } from '../../toolchain/run.ts';
 
 const HOME = '/var/lib/zonewright/stock-host';
 const CACHED_TOOLS = 'base-root coredns etcd kubernetes node temporal unbound versitygw'.split(' ');
@@ -49,7 +51,7 @@ Type=oneshot
 WorkingDirectory=/opt/zonewright
 Environment=HOME=/root ZONEWRIGHT_SANDBOX_HOME=${HOME} ZONEWRIGHT_CACHE=${cacheRoot()}
 Environment=ZONEWRIGHT_REQUEST_TIMEOUT_MS=120000 ZONEWRIGHT_LONGEST_REQUEST_MS=120000 ZONEWRIGHT_POLL_MS=5000
-ExecStart=/bin/bash -c 'bash test/system/kernel/stock-host.sh >/dev/ttyS1 2>&1'
+ExecStart=/bin/bash -c 'bash test/system/kernel/stock-host.sh 2>&1 | cat >/dev/ttyS1'
 TasksMax=infinity
 [Install]
 WantedBy=multi-user.target
@@ -126,20 +128,47 @@ async function createDisk(folder: string): Promise<void> {
   }
 }
 
+/** Node crashes under the emulation of Debian 12's QEMU 7.2, so this takes the backport. Returns arguments for `env`. */
+async function unpackQemu(to: string) {
+  const [sources, backports] = [`${to}.list`, `${DEBIAN_SUITE}-backports`];
+  const archive =
+    'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian';
+  writeFileSync(sources, `${archive} ${DEBIAN_SUITE} main\n${archive} ${backports} main\n`);
+  await unpackPackages(
+    [`--target-release=${backports}`, 'qemu-system-x86'],
+    to,
+    { run: runCommand },
+    sources,
+  );
+  const libraries = `${to}/lib/x86_64-linux-gnu`;
+  const command = [
+    `LD_LIBRARY_PATH=${libraries}:${to}/usr/lib/x86_64-linux-gnu`,
+    `${libraries}/ld-linux-x86-64.so.2`,
+    `${to}/usr/bin/qemu-system-x86_64`,
+    ...['qemu', 'seabios'].flatMap((name) => ['-L', `${to}/usr/share/${name}`]),
+  ];
+  console.log(
+    await runCommand('env', [...command, '--version']),
+    await runCommand('env', [...command, '-accel', 'help']),
+  );
+  return command;
+}
+
 test('on stock Debian, the demo creates a zone in which a pod resolves a Service name', async (t) => {
-  await bakeImage();
   const folder = mkdtempSync('/var/tmp/zonewright-stock-');
   t.after(() => rmSync(folder, { recursive: true }));
+  const qemu = await unpackQemu(join(folder, 'qemu'));
+  await bakeImage();
   await createDisk(folder);
   const log = artifactPath('stock-host.log');
   const args = [
     ACCELERATION,
-    '-cpu max,la57=off -smp 2 -m 8192 -nodefaults -display none -no-reboot -device virtio-rng-pci'.split(' '),
+    '-cpu Westmere -smp 2 -m 8192 -nodefaults -display none -no-reboot -device virtio-rng-pci'.split(' '),
     '-kernel vmlinuz -initrd initrd.img -drive file=disk,if=virtio,format=raw,cache=unsafe'.split(' '),
     ['-append', 'root=/dev/vda rw console=ttyS0 mitigations=off tsc=reliable'],
     ['-serial', `file:${artifactPath('stock-host-console.log')}`, '-serial', `file:${log}`],
   ];
-  await once(spawn(await obtainToolByName('qemu'), args.flat(), { cwd: folder, stdio: 'inherit' }), 'exit');
+  await once(spawn('env', [...qemu, ...args.flat()], { cwd: folder, stdio: 'inherit' }), 'exit');
 
   const output = readFileSync(log, 'utf8');
   console.log(output);

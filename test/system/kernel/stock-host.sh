@@ -39,3 +39,4 @@ fact pod "$(jq -r .zone.result.answered.address /tmp/start.json)"
 fact bridges "$(cat /proc/sys/net/bridge/bridge-nf-call-iptables)"
 node clients/cli/main.ts sandbox down
 fact down $?
+kill %1
