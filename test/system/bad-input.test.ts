@@ -1,6 +1,6 @@
 /** Commands that cannot work on this host fail before they start anything, and say what is needed. */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
