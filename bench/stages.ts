@@ -85,9 +85,10 @@ export const SLOWEST_READY: Matches = type(/^service\.(grow|running|healthy)$/);
 
 export const ROLL_STAGES: Stages = [
   ['starting new instances', SLOWEST_READY],
-  ['registering them and moving the traffic', type(/^service\.shift$/)],
+  ['registering new instances', type(/^service\.announced$/)],
+  ['deregistering old instances', type(/^service-withdrawal\.create$/)],
   ['draining old instances', type(/^service\.drained$/)],
-  ['stopping old instances', type(/^service\.retire$/)],
+  ['stopping old instances', type(/^(service-shrink\.create|service\.stopped)$/)],
 ];
 
 /** Records an operation's total time, its stages and the history size. */

@@ -13,10 +13,7 @@ export function haproxyServersMatchConfig(process: RouterProcess | undefined, co
   const existing = [...process.servers].filter(([, { isOut }]) => !isOut);
   return (
     existing.length === wanted.size &&
-    existing.every(
-      ([name, { address, weight }]) =>
-        wanted.get(name)?.address === address && wanted.get(name)?.weight === weight,
-    )
+    existing.every(([name, { address }]) => wanted.get(name)?.address === address)
   );
 }
 
@@ -41,15 +38,11 @@ export async function updateHaproxyServers(
   });
   // After an address change, connections to the old and the new address could not be told apart.
   if (hasAddressChanged) return undefined;
-  const addCommands = [...wanted].flatMap(([name, { address, weight, options }]) => {
+  const addCommands = [...wanted].flatMap(([name, { address, options }]) => {
     const existing = process.servers.get(name);
     const enable = `set server ${name} state ready`;
-    if (existing === undefined)
-      return [`add server ${name} ${address} weight ${weight} ${options}`, `enable health ${name}`, enable];
-    return [
-      ...(existing.weight === weight ? [] : [`set weight ${name} ${weight}`]),
-      ...(existing.isOut ? [enable] : []),
-    ];
+    if (existing !== undefined) return existing.isOut ? [enable] : [];
+    return [`add server ${name} ${address} ${options}`, `enable health ${name}`, enable];
   });
   await haproxy.command(process, addCommands);
   const removed = [...process.servers].filter(([name, { isOut }]) => !isOut && !wanted.has(name));

@@ -19,7 +19,6 @@ import { operationRequest, type OperationRequest, type OperationResult } from '.
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
 import { withDeprecatedApplyFields } from '../terminal/deprecated-fields.ts';
-import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
 
 export interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -96,10 +95,7 @@ function requestApply(
   return operationRequest({
     type: 'ApplyServices',
     ...naming,
-    plan: [
-      formatServicesApplyPlan(plan, zoneState),
-      ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
-    ].join('\n'),
+    plan: formatServicesApplyPlan(plan, zoneState),
     destroys: prune ? gone.map((service) => `service ${service}`) : [],
     document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
     hash: plan.hash,

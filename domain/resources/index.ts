@@ -42,7 +42,6 @@ import { serviceGeneration } from './service-generation.ts';
 import { serviceScaleUp } from './service-growth.ts';
 import { servicePlacement } from './service-placement.ts';
 import { serviceScaleDown } from './service-shrink.ts';
-import { serviceTraffic } from './service-traffic.ts';
 import { serviceDeregistration } from './service-withdrawal.ts';
 import { snapshotCopy } from './snapshot-copy.ts';
 import { storeDocument } from './store-document.ts';
@@ -98,7 +97,6 @@ export const resources = {
   'service-growth': serviceScaleUp,
   'service-withdrawal': serviceDeregistration,
   'service-shrink': serviceScaleDown,
-  'service-traffic': serviceTraffic,
   'etcd-backup': etcdBackup,
   'instance-halt': instanceStop,
   'snapshot-copy': snapshotCopy,
@@ -129,5 +127,4 @@ export const KINDS_HANDLED_ON_BORDER = [
   'service-growth',
   'service-withdrawal',
   'service-shrink',
-  'service-traffic',
 ] as const satisfies readonly Kind[];

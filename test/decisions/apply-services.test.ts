@@ -86,12 +86,12 @@ decisionTable({ type: 'ApplyServices', world, input: { services } }, [
   },
   {
     when: 'it is aborted before the first service is committed',
-    aborted: 'service.shift',
+    aborted: 'service.announced',
     then: 'Aborted',
   },
   {
     when: 'it is cancelled before the first service is committed',
-    cancelled: 'service.watch',
+    cancelled: 'service.steady',
     then: 'Aborted',
   },
 ]);

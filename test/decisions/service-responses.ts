@@ -3,7 +3,6 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
-import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 
 /** Describes a service with all requested instances registered and healthy. */
 function describeService(world: World, service: string): ServiceDescription {
@@ -16,7 +15,7 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: [...borderVersionDependentAttributes(), SPLITS_TRAFFIC],
+    known: borderVersionDependentAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }
@@ -37,9 +36,6 @@ export const serviceResponses: Pick<
   'service.grow': nothing,
   'service.gate': nothing,
   'service.steady': nothing,
-  'service.watch': nothing,
-  'service.shift': nothing,
-  'service.retire': nothing,
   'service.stopped': nothing,
   'service.announced': ({ service }, world) => ({
     revision: 7,
@@ -51,7 +47,6 @@ export const serviceResponses: Pick<
   'service.undefine': ({ service }, world) => world.forget('service-definition', service),
   'service.stop': nothing,
   'service.settle': ({ service, stopped, stays, minAvailable }, world) => {
-    world.forget('service-traffic', service);
     // Changes to the generation that stays are now permanent.
     if (stays !== undefined)
       for (const kind of ['service-growth', 'service-withdrawal', 'service-shrink'] as const)

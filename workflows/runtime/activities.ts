@@ -37,8 +37,6 @@ const MUTATING_WAITS = [
   'secrets.probe',
   'secrets.rewrite',
   'service.grow',
-  'service.retire',
-  'service.shift',
   'zone.wiped',
 ] as const satisfies readonly (keyof MutationActivities)[];
 

@@ -10,7 +10,6 @@ import type {
 import { readZoneState } from '../../services/zone-state.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
 import { queryServiceDiscoveryState } from '../../zones/inspect.ts';
-import { routeWeights } from '../../../domain/discovery/layout.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>
   withTemporal(async ({ client, context }) => {
@@ -35,7 +34,11 @@ export function formatZoneRoutes(domain: string, state: DiscoveryState): string 
   const rows = Object.entries(services).map(([service, view]) => [
     service,
     reachedBy(service, view),
-    instancesText(view) || 'none',
+    Object.entries({ ...view.hosts, ...view.unready })
+      .map(
+        ([number, address]) => `@${number} ${address}${view.unready?.[Number(number)] ? ' (unhealthy)' : ''}`,
+      )
+      .join(', ') || 'none',
   ]);
   const list = (title: string, lines: readonly string[]) =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
@@ -63,15 +66,6 @@ export function formatZoneRoutes(domain: string, state: DiscoveryState): string 
       problems.map(({ key, reason }) => `${key}: ${reason}`),
     ),
   ].join('\n');
-}
-
-function instancesText(view: ServiceRoute): string {
-  const weights = routeWeights(view);
-  const note = (number: number): string =>
-    view.unready?.[number] ? ' (unhealthy)' : weights.has(number) ? '' : ' (standby)';
-  return Object.entries({ ...view.hosts, ...view.unready })
-    .map(([number, address]) => `@${number} ${address}${note(Number(number))}`)
-    .join(', ');
 }
 
 const reachedBy = (service: string, { scheme, names, hostPort, signIn }: ServiceRoute): string =>
