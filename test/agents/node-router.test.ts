@@ -94,7 +94,11 @@ suite('node router', { timeout: 120_000 }, () => {
     await register(2);
     const late = await eventually(async () => {
       const found = await routing();
-      return found.hosts.size === 2 && !outdatedRouters(found).some((one) => one.includes(BORDER)) && found;
+      return (
+        found.hosts.size === 2 &&
+        !undrainedRouters(found, found.revision).some((one) => one.includes(BORDER)) &&
+        found
+      );
     }, 'the border routes to both');
     assert.match(
       outdatedRouters(late).join(),
