@@ -15,6 +15,6 @@ CMD ["workers/main.ts"]
 # Packages that the sandbox needs to create machines and networks. It obtains its other tools when it first starts.
 FROM workers AS sandbox
 USER root
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates e2fsprogs iproute2 kmod mmdebstrap \
-    nftables procps python3-venv systemd-container util-linux && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates debian-archive-keyring e2fsprogs gpg \
+    iproute2 kmod mmdebstrap nftables procps python3-venv systemd-container util-linux && rm -rf /var/lib/apt/lists/*
 CMD ["clients/cli/main.ts", "sandbox", "up", "--foreground"]
