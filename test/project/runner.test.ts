@@ -180,7 +180,7 @@ test('--all adds the unit tests of the gate, and a file that is named runs in an
     [...pathsOf('test'), ...Object.keys(GATE_FILES.unit)].toSorted(),
   );
   assert.deepEqual(pathsOf('test', 'zone/zero-loss'), ['test/zone/zero-loss.test.ts']);
-  assert.deepEqual(pathsOf('gate', 'project/runner'), ['test/project/runner.test.ts']);
+  assert.deepEqual(pathsOf('gate', 'project/runner.test'), ['test/project/runner.test.ts']);
   assert.deepEqual(pathsOf('test', 'nothing-like-it'), []);
 });
 
