@@ -146,7 +146,8 @@ const summaryOf = ({ zone, domain, state, createdAt }: ZoneManifest) => ({ zone,
 
 async function showExistingZone(demo: Demo, manifest: ZoneManifest): Promise<ExitCode> {
   const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
-  demo.output.result(
+  const { output } = demo;
+  output.result(
     withDeprecatedStartFields({ format: 'start/1', zone: summaryOf(manifest) }),
     `${manifest.domain} already exists (created ${manifest.createdAt})`,
   );
