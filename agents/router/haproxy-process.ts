@@ -109,10 +109,8 @@ export class HaproxyProcess {
   #send(command: string): Promise<string> {
     return new Promise((resolve, reject) => {
       let output = '';
-      // Half-close the socket: HAProxy ends its response only after the request has ended.
-      const socket = connect({ path: this.#masterSocket, allowHalfOpen: true }, () =>
-        socket.end(`${command}\n`),
-      );
+      // Ends with "quit" instead of a half-close, after which HAProxy 2.6's master can leak one of its ten connections.
+      const socket = connect(this.#masterSocket, () => socket.write(`${command}; quit\n`));
       socket.setEncoding('utf8');
       socket.setTimeout(TIMEOUT_MS, () =>
         socket.destroy(new Error(`haproxy did not respond to "${command}"`)),
