@@ -36,8 +36,11 @@ const MAX_LINE_LENGTH = 12_000;
 export class HaproxyProcess {
   readonly #program: string;
   readonly #masterSocket: string;
+  readonly #sendsQuit: boolean;
 
-  constructor(program: string, masterSocket: string) {
+  /** @param sendsQuit ends requests with "quit". After a half-close, the master can leak one of its ten connections. */
+  constructor(program: string, masterSocket: string, sendsQuit: boolean = false) {
+    this.#sendsQuit = sendsQuit;
     this.#program = program;
     this.#masterSocket = masterSocket;
   }
@@ -109,8 +112,10 @@ export class HaproxyProcess {
   #send(command: string): Promise<string> {
     return new Promise((resolve, reject) => {
       let output = '';
-      // Ends with "quit" instead of a half-close, after which HAProxy 2.6's master can leak one of its ten connections.
-      const socket = connect(this.#masterSocket, () => socket.write(`${command}; quit\n`));
+      // HAProxy ends its response only after the request has ended.
+      const socket = connect({ path: this.#masterSocket, allowHalfOpen: !this.#sendsQuit }, () =>
+        this.#sendsQuit ? socket.write(`${command}; quit\n`) : socket.end(`${command}\n`),
+      );
       socket.setEncoding('utf8');
       socket.setTimeout(TIMEOUT_MS, () =>
         socket.destroy(new Error(`haproxy did not respond to "${command}"`)),
