@@ -5,10 +5,11 @@ import type { BuildContext, ToolPackage } from './tool.ts';
 
 /**
  * A wrapper script that runs a program from the adjacent `lib` folder, using the loader and libraries copied there. The
- * program gets the wrapper as `argv[0]`, because HAProxy executes that to reload.
+ * program gets the wrapper as `argv[0]`, because HAProxy executes that to reload. The script must not start a
+ * subprocess: while waiting for it, the shell would also reap HAProxy's old worker, which the master then lists forever.
  */
 export const wrapperScript = (name: string): string => `#!/bin/sh
-here=$(dirname "$(readlink -f "$0")")
+here=\${0%/*}
 exec "$here/lib/ld.so" --argv0 "$0" --library-path "$here/lib" "$here/lib/${name}" "$@"
 `;
 

@@ -36,11 +36,8 @@ const MAX_LINE_LENGTH = 12_000;
 export class HaproxyProcess {
   readonly #program: string;
   readonly #masterSocket: string;
-  readonly #sendsQuit: boolean;
 
-  /** @param sendsQuit ends requests with "quit". After a half-close, the master can leak one of its ten connections. */
-  constructor(program: string, masterSocket: string, sendsQuit: boolean = false) {
-    this.#sendsQuit = sendsQuit;
+  constructor(program: string, masterSocket: string) {
     this.#program = program;
     this.#masterSocket = masterSocket;
   }
@@ -112,9 +109,9 @@ export class HaproxyProcess {
   #send(command: string): Promise<string> {
     return new Promise((resolve, reject) => {
       let output = '';
-      // HAProxy ends its response only after the request has ended.
-      const socket = connect({ path: this.#masterSocket, allowHalfOpen: !this.#sendsQuit }, () =>
-        this.#sendsQuit ? socket.write(`${command}; quit\n`) : socket.end(`${command}\n`),
+      // Half-close the socket: HAProxy ends its response only after the request has ended.
+      const socket = connect({ path: this.#masterSocket, allowHalfOpen: true }, () =>
+        socket.end(`${command}\n`),
       );
       socket.setEncoding('utf8');
       socket.setTimeout(TIMEOUT_MS, () =>

@@ -90,7 +90,6 @@ export class HollowZone {
     const haproxy = new HaproxyProcess(
       await obtainToolByName('haproxy'),
       join(servers.folder, 'master.sock'),
-      true,
     );
     const router = { haproxy, httpPort: httpPort ?? (await findFreeLocalPort()) };
     return new HollowZone(servers, { kubernetes, etcd, discovery }, router, podRanges);

@@ -141,17 +141,12 @@ async function unpackQemu(to: string) {
     sources,
   );
   const libraries = `${to}/lib/x86_64-linux-gnu`;
-  const command = [
+  return [
     `LD_LIBRARY_PATH=${libraries}:${to}/usr/lib/x86_64-linux-gnu`,
     `${libraries}/ld-linux-x86-64.so.2`,
     `${to}/usr/bin/qemu-system-x86_64`,
     ...['qemu', 'seabios'].flatMap((name) => ['-L', `${to}/usr/share/${name}`]),
   ];
-  console.log(
-    await runCommand('env', [...command, '--version']),
-    await runCommand('env', [...command, '-accel', 'help']),
-  );
-  return command;
 }
 
 test('on stock Debian, the demo creates a zone in which a pod resolves a Service name', async (t) => {
