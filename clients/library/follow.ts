@@ -1,6 +1,6 @@
 /** Follows an operation until it ends or the caller stops waiting. Never aborts the operation. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { WorkflowFailedError, type Client } from '@temporalio/client';
+import { NamespaceNotFoundError, WorkflowFailedError, type Client } from '@temporalio/client';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
 import { describeWorkflow } from '../operations/describe.ts';
 import { pollOperation, queryFinalProgress, type OperationSnapshot } from '../operations/explain.ts';
@@ -9,6 +9,8 @@ import type { FollowOutcome } from '../terminal/conclude.ts';
 import type { ScreenState } from '../terminal/presenter.ts';
 
 const POLL_MS = 1_000;
+/** Temporal also reports a namespace as not found if its database is too slow to look it up. */
+const MAX_NAMESPACE_MISSES = 120;
 
 /** The Temporal run that an operation's name selected. */
 export interface OperationRun {
@@ -80,7 +82,7 @@ async function finalState(client: Client, run: OperationRun): Promise<ScreenStat
     const { runId } = run.isOpen ? await describeWorkflow(client, run.operation) : run;
     progress = await queryFinalProgress(client, run.workflowId, runId);
   } catch (error) {
-    if (!isTemporalUnavailable(error)) throw error;
+    if (!isTemporalUnavailable(error) && !(error instanceof NamespaceNotFoundError)) throw error;
   }
   return { progress, explanation: undefined, unpolled: [] };
 }
@@ -110,11 +112,15 @@ async function retryWhileUnreachable<T>(
   signal: AbortSignal,
   call: () => Promise<T>,
 ): Promise<T> {
-  for (;;) {
+  for (let namespaceMisses = 0; ;) {
     try {
       return await client.withAbortSignal(signal, call);
     } catch (error) {
-      if (signal.aborted || !isTemporalUnavailable(error)) throw error;
+      const mayPass =
+        error instanceof NamespaceNotFoundError
+          ? ++namespaceMisses <= MAX_NAMESPACE_MISSES
+          : isTemporalUnavailable(error);
+      if (signal.aborted || !mayPass) throw error;
       await pause(POLL_MS, signal);
       if (signal.aborted) throw error;
     }

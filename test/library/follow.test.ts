@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Metadata, status } from '@grpc/grpc-js';
-import type { Client } from '@temporalio/client';
+import { NamespaceNotFoundError, type Client } from '@temporalio/client';
 import { followRun } from '../../clients/library/follow.ts';
 
 const RUN = {
@@ -28,4 +28,11 @@ test('the result is returned if Temporal becomes unavailable right after the ope
     state: 'done',
     result: 'proven',
   });
+});
+
+test('an operation is still followed if an overloaded Temporal does not find the namespace', async (t) => {
+  const result = t.mock.fn(async () => 'proven');
+  result.mock.mockImplementationOnce(() => Promise.reject(new NamespaceNotFoundError('dev')));
+  const client = { workflow: { getHandle: () => ({ result }) }, withAbortSignal: (_signal, call) => call() };
+  assert.equal((await followRun(client, RUN, {})).result, 'proven');
 });
