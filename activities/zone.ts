@@ -54,6 +54,7 @@ import { serviceQueries } from './service/service-queries.ts';
 import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withRetryOnServiceChanges } from './service/watch-changes.ts';
 import type { ZoneConnectionSettings } from './zone-access.ts';
+import { serviceTrafficHandler } from './service/traffic.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
@@ -161,6 +162,7 @@ export function createZoneQueries({
 export const createServiceHandlers = (access: ServicesAccess, settings: Pick<HandlerSettings, 'pollMs'>) => ({
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),
+  'service-traffic': serviceTrafficHandler(access),
   'service-definition': serviceDefinitionHandler(access),
   'service-generation': withRetryOnServiceChanges(access, serviceGenerationHandler(access, settings)),
   'service-growth': withRetryOnServiceChanges(access, serviceScaleUpHandler(access, settings)),

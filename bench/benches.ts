@@ -1,5 +1,6 @@
 /** All benchmarks, in the order in which they run. List a new one here, and give it a section in `sections.ts`. */
 import { backup } from './benches/backup.ts';
+import { badRelease } from './benches/bad-release.ts';
 import { bake } from './benches/bake.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
 import { limits } from './benches/limits.ts';
@@ -14,6 +15,7 @@ export const BENCHES: readonly Bench[] = [
   bake,
   hollowRoll,
   largeRoll,
+  badRelease,
   backup,
   limits,
   load,

@@ -51,6 +51,8 @@ export const ROLLOUT: Kind = {
 
 export interface Update {
   readonly seconds: number;
+  /** Until the old pods are gone. */
+  readonly goneSeconds: number;
   readonly sent: number;
   readonly failed: number;
 }
@@ -100,37 +102,49 @@ export class KubernetesUpdates {
       metadata: { name },
       spec: { replicas, selector: { matchLabels: selector }, ...template(name, 0), ...kind.strategy(name) },
     });
-    await this.#done(kind, replicas);
-    const url = await this.#url(name);
+    await this.untilDone(kind, replicas);
+    const url = await this.url(kind, replicas);
     while (!(await fetch(url, { signal: AbortSignal.timeout(1_000) }).catch(() => undefined))?.ok)
       await sleep(POLL_MS);
   }
 
   /** Updates all pods under load. The time ends when the controller reports completion; requests count until the old pods are gone. */
   async update(kind: Kind, replicas: number, version: number, rate: number): Promise<Update> {
-    const name = nameOf(kind, replicas);
-    const load = startHttpLoadGenerator({ url: await this.#url(name), rate, keepAlive: true });
+    const load = startHttpLoadGenerator({ url: await this.url(kind, replicas), rate, keepAlive: true });
     const began = performance.now();
-    await this.#request('PATCH', `${pathOf(kind)}/${name}`, { spec: template(name, version) });
-    await this.#done(kind, replicas);
+    await this.setVersion(kind, replicas, version);
+    await this.untilDone(kind, replicas);
     const seconds = (performance.now() - began) / 1_000;
     while ((await this.#read(kind, replicas)).status?.replicas !== replicas) await sleep(POLL_MS * 10);
+    await this.untilPodsAreGone();
+    const goneSeconds = (performance.now() - began) / 1_000;
     const { sent, failed } = await load.stop();
-    return { seconds, sent, failed };
+    return { seconds, goneSeconds, sent, failed };
   }
 
   /** Waits until the previous rollout no longer affects the next: its old pods are gone and the rate limiters are full. */
   async settle(): Promise<void> {
+    await this.untilPodsAreGone();
+    await sleep(REFILL_MS);
+  }
+
+  async untilPodsAreGone(): Promise<void> {
     for (;;) {
       const { items } = (await this.#request('GET', '/api/v1/namespaces/default/pods')) as {
         items: { metadata: { deletionTimestamp?: string } }[];
       };
-      if (items.every(({ metadata }) => metadata.deletionTimestamp === undefined)) return sleep(REFILL_MS);
+      if (items.every(({ metadata }) => metadata.deletionTimestamp === undefined)) return;
       await sleep(POLL_MS * 10);
     }
   }
 
-  async #url(name: string): Promise<string> {
+  async setVersion(kind: Kind, replicas: number, version: number | string): Promise<void> {
+    const name = nameOf(kind, replicas);
+    await this.#request('PATCH', `${pathOf(kind)}/${name}`, { spec: template(name, version) });
+  }
+
+  async url(kind: Kind, replicas: number): Promise<string> {
+    const name = nameOf(kind, replicas);
     const { spec } = (await this.#request('GET', `/api/v1/namespaces/default/services/${name}`)) as {
       spec: { clusterIP: string };
     };
@@ -142,7 +156,7 @@ export class KubernetesUpdates {
   }
 
   /** Waits for completion, by the same criteria as `kubectl rollout status`. */
-  async #done(kind: Kind, replicas: number): Promise<void> {
+  async untilDone(kind: Kind, replicas: number): Promise<void> {
     for (;;) {
       const { metadata, status } = await this.#read(kind, replicas);
       const isObserved = Number(status?.observedGeneration) === metadata.generation;
@@ -191,7 +205,7 @@ const nameOf = ({ kind }: Kind, replicas: number): string => `${kind.toLowerCase
 const pathOf = ({ apiVersion, kind }: Kind): string =>
   `/apis/${apiVersion}/namespaces/default/${kind.toLowerCase()}s`;
 
-const template = (app: string, version: number) => ({
+const template = (app: string, version: number | string) => ({
   template: {
     metadata: { labels: { app } },
     spec: { containers: [{ name: 'web', image: `web:${version}`, ports: [{ containerPort: PORT }] }] },

@@ -1,6 +1,7 @@
 /** The layout of `docs/benchmarks.md`: the method of each benchmark, and which of its measurements are published. */
 import { CPU_LABELS } from './benches/hollow-roll-cost.ts';
 import { ROLL_STAGES } from './stages.ts';
+import { BAD_RELEASES } from './benches/bad-release.ts';
 
 /** Each row is a label followed by the keys of its figures. A key is `group/name`, or the name alone. */
 export interface Table {
@@ -46,6 +47,7 @@ export interface RolloutTool {
   readonly label: string;
   /** The name of the measurement of its duration. */
   readonly time: string;
+  readonly gone: string;
   /** The name of the measurement of its failed requests. */
   readonly failed: string;
 }
@@ -53,21 +55,27 @@ export interface RolloutTool {
 const baseline = (label: string, time: string): RolloutTool => ({
   label,
   time,
+  gone: `${time}: old pods gone`,
   failed: `${time}: failed requests`,
 });
 
 export const ROLLOUT_TOOLS: readonly RolloutTool[] = [
-  { label: 'zonewright', time: 'whole operation', failed: 'failed requests' },
+  { label: 'zonewright', time: 'all traffic moved', gone: 'old pods gone', failed: 'failed requests' },
   baseline('Deployment', 'rolling update of a Deployment'),
   baseline('Argo Rollouts', 'blueGreen of Argo Rollouts'),
 ];
 
 const comparison = (sizes: readonly number[], tools: readonly RolloutTool[]): Table => ({
-  head: ['rollout', 'time', 'failed requests'],
+  head: ['rollout', 'all traffic moved', 'old pods gone', 'failed requests'],
   rows: sizes.flatMap((size) =>
     tools.map(
-      ({ label, time, failed }) =>
-        [`${size} instances, ${label}`, `n = ${size}/${time}`, `n = ${size}/${failed}`] as const,
+      ({ label, time, gone, failed }) =>
+        [
+          `${size} instances, ${label}`,
+          `n = ${size}/${time}`,
+          `n = ${size}/${gone}`,
+          `n = ${size}/${failed}`,
+        ] as const,
     ),
   ),
 });
@@ -148,7 +156,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'hollow-roll': {
     method:
-      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms and stops immediately. There is no soak. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. Both baselines run behind kube-proxy and wait for no router. Argo keeps its old pods for another 30 s, which its time does not include.",
+      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms and stops immediately. There is no soak. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. A roll's traffic has moved when every router has confirmed it. Both baselines run behind kube-proxy and wait for no router: their time ends when their controller reports completion. Argo keeps its old pods for another 30 s.",
     tables: [
       comparison([5, 20], ROLLOUT_TOOLS),
       list('zonewright', {
@@ -160,7 +168,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'large-roll': {
     method:
-      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until every new instance is routed, so its later phases add to its time. A roll also writes to pods more often, for the readiness gate and the deregistration, so it falls further behind if CPUs are scarce.',
+      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate.',
     tables: [
       comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
       list('zonewright', { 'ratio to the Deployment': 'n = 500/ratio to the Deployment', ...ROUTED }),
@@ -175,6 +183,22 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
         { zonewright: 'n = 500, zonewright', Deployment: 'n = 500, Deployment' },
         same('writes to pods', 'lists of pods', ...CPU_LABELS.map((label) => `CPU time: ${label}`)),
       ),
+    ],
+  },
+  'bad-release': {
+    method:
+      'In the zone of [hollow-roll](#hollow-roll), a service and a Deployment of 5 instances get the same bad release at the same time. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s; the Deployment stays broken afterwards. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, `drain_seconds` is 5, and a failed roll rolls back without asking. The good releases are five each of ten services that fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
+    tables: [
+      rowPerGroup('release', same(...BAD_RELEASES), {
+        'committed by zonewright': 'committed',
+        'failed requests, zonewright': 'zonewright',
+        'failed requests, Deployment': 'Deployment',
+      }),
+      list('', {
+        'good releases refused, of 50': 'good releases refused',
+        'until traffic is back: abort during the soak': 'abort during the soak',
+        'until traffic is back: `kubectl rollout undo`': 'kubectl rollout undo',
+      }),
     ],
   },
   backup: {

@@ -85,10 +85,9 @@ export const SLOWEST_READY: Matches = type(/^service\.(grow|running|healthy)$/);
 
 export const ROLL_STAGES: Stages = [
   ['starting new instances', SLOWEST_READY],
-  ['registering new instances', type(/^service\.announced$/)],
-  ['deregistering old instances', type(/^service-withdrawal\.create$/)],
+  ['registering them and moving the traffic', type(/^service\.shift$/)],
   ['draining old instances', type(/^service\.drained$/)],
-  ['stopping old instances', type(/^(service-shrink\.create|service\.stopped)$/)],
+  ['stopping old instances', type(/^service\.retire$/)],
 ];
 
 /** Records an operation's total time, its stages and the history size. */

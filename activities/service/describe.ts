@@ -1,13 +1,19 @@
+import type { V1Service } from '@kubernetes/client-node';
 import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
-import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
+import {
+  borderVersionDependentAttributes,
+  needsCurrentRouters,
+} from '../../domain/services/plan/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
+import { routersWithoutSplits } from './routing.ts';
+import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
 export interface ServiceDescription {
@@ -16,6 +22,8 @@ export interface ServiceDescription {
   /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets. */
   readonly autoscalers: readonly string[];
   readonly frozenSince?: string;
+  /** Set if a Kubernetes Service selects the pods, so that some of their traffic does not pass the routers. */
+  readonly hasKubernetesService?: true;
   /** Names of the recently added `services.yml` features that this Temporal worker supports. Older ones omit this. */
   readonly known?: readonly string[];
 }
@@ -28,14 +36,16 @@ export async function describeService(
   listed?: readonly InstancePod[],
 ): Promise<ServiceDescription> {
   const api = connectKubernetesClients(access.kubernetes, signal);
-  const [sets, pods, routing, scalers] = await Promise.all([
+  const [sets, pods, routing, scalers, { items: selectors }] = await Promise.all([
     listStatefulSets(api, service),
     listed ?? listInstancePods(api, service),
     readEffectiveRouting(access, service),
     api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: SERVICES_NAMESPACE }),
+    api.core.listNamespacedService({ namespace: SERVICES_NAMESPACE }),
   ]);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;
+  const known = [...borderVersionDependentAttributes(), MACHINE_NAMES_RESERVED];
   return {
     generations: sets.map(({ generation, version, first, replicas: count }) => {
       const numbers = instanceNumbers({ first, count });
@@ -53,6 +63,14 @@ export async function describeService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known: [...borderVersionDependentAttributes(), MACHINE_NAMES_RESERVED],
+    known:
+      routersWithoutSplits(routing).length === 0
+        ? [...known, SPLITS_TRAFFIC]
+        : known.filter((path) => !needsCurrentRouters(path)),
+    ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
   };
 }
+
+const selects = ({ spec }: V1Service, { labels }: InstancePod): boolean =>
+  spec?.selector !== undefined &&
+  Object.entries(spec.selector).every(([key, value]) => labels[key] === value);

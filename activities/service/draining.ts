@@ -46,7 +46,7 @@ export function checkDrainProgress(
     };
   }
   const [revision = '0', until = ''] = note.split(' ');
-  const open = undrainedRouters(routing, Number(revision));
+  const open = undrainedRouters(routing, Number(revision), numbers);
   if (open.length === 0 || temporalNow() >= Date.parse(until)) return { note, open };
   return { because: `draining until ${formatTime(until)}: ${open.join('; ')}`, note, open, until };
 }

@@ -22,6 +22,7 @@ import { assertMayMutate } from '../cloud/mutation-guard.ts';
 export interface InstancePod extends PodName {
   readonly number: number;
   readonly generation: number;
+  readonly labels: Readonly<Record<string, string>>;
   readonly node: string;
   readonly ip: string;
   readonly isLeaving: boolean;
@@ -184,6 +185,7 @@ function podOf({ metadata, spec, status }: V1Pod): InstancePod {
     uid: metadata?.uid ?? '',
     number: Number(labels[INSTANCE_NUMBER_LABEL] ?? metadata?.name?.split('-').at(-1)),
     generation: Number(labels[GENERATION_LABEL] ?? 0),
+    labels,
     node: spec?.nodeName ?? '',
     ip: status?.podIP ?? '',
     isLeaving: metadata?.deletionTimestamp !== undefined,

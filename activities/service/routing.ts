@@ -11,22 +11,28 @@ import {
   ROUTER_REPORTS_PREFIX,
   servicePrefix,
 } from '../../domain/discovery/keys.ts';
-import { readServices } from '../../domain/discovery/layout.ts';
+import { readServices, routeWeights } from '../../domain/discovery/layout.ts';
 import {
   definitionSchema,
   skippedKeySchema,
   routerReportSchema,
   type RoutingDefinition,
   type RouterReport,
+  type ServiceRoute,
 } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { refuseNewerFormat } from '../../domain/store/formats.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
+import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
 
 /** A consistent snapshot, from the discovery etcd, of a service's routing data and each router's progress. */
 export interface ServiceRouting {
-  /** The addresses of the serving instances, by instance number. */
+  readonly service: string;
+  readonly traffic: TrafficSplit | undefined;
+  /** The registered instances to which the traffic split gives no traffic. */
+  readonly standby?: ReadonlySet<number>;
+  /** The addresses of the registered instances, by instance number. */
   readonly hosts: ReadonlyMap<number, string>;
   /** The instances with static endpoints that fail their health check. Routers still send them requests. */
   readonly unready?: readonly number[];
@@ -79,6 +85,9 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
     const view = readServices((serviceEntries ?? []).map(textsOf)).services.get(service);
     const definition = defined?.[0] && definitionOf(service, defined[0].value.toString());
     return {
+      service,
+      traffic: view?.traffic,
+      standby: standbyInstances(view),
       hosts: new Map(Object.entries(view?.hosts ?? {}).map(([number, address]) => [Number(number), address])),
       unready: Object.keys(view?.unready ?? {}).map(Number),
       revision: Number(changed?.[0]?.mod_revision ?? 0),
@@ -93,6 +102,12 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
         : reasonOf(service, problems?.[0]?.value.toString()),
     };
   });
+
+function standbyInstances(view: ServiceRoute | undefined): ReadonlySet<number> {
+  const weights = view && routeWeights(view);
+  const registered = Object.keys({ ...view?.hosts, ...view?.unready }).map(Number);
+  return new Set(registered.filter((number) => !weights?.has(number)));
+}
 
 const textsOf = ({ key, value }: IKeyValue) => ({ key: key.toString(), value: value.toString() });
 
@@ -151,8 +166,8 @@ function sinceOf(text: string): string {
 }
 
 /** True if routers may send requests to an instance, so that it must be drained before it stops. */
-export const isInRouters = ({ hosts, unready = [] }: ServiceRouting, number: number): boolean =>
-  hosts.has(number) || unready.includes(number);
+export const isInRouters = ({ hosts, unready = [], standby }: ServiceRouting, number: number): boolean =>
+  (hosts.has(number) || unready.includes(number)) && !standby?.has(number);
 
 /** Returns true if the registered address is the pod's IP. A node could register an instance that it does not run. */
 export const registeredAddressMatchesPodIp = (ip: string, host: string | undefined): boolean =>
@@ -162,11 +177,26 @@ export const registeredAddressMatchesPodIp = (ip: string, host: string | undefin
 export const outdatedRouters = ({ revision, routers }: ServiceRouting): string[] =>
   describeLateRouters(routers, (report) => report.revision >= revision, `revision ${revision}`);
 
-/** Returns a message for each router that still has a process with a configuration older than `revision`. */
-export const undrainedRouters = ({ routers }: ServiceRouting, revision: number): string[] =>
+/** The routers of releases before 0.4.0, which ignore traffic splits. */
+export const routersWithoutSplits = ({ routers }: ServiceRouting): string[] =>
+  [...routers].flatMap(([id, report]) => (report !== undefined && report.draining === undefined ? id : []));
+
+/**
+ * Returns a message for each router that may still have a connection to the instances, which `revision` has dropped. An
+ * older router cannot tell them from other instances.
+ */
+export const undrainedRouters = (
+  { routers, service }: ServiceRouting,
+  revision: number,
+  numbers: readonly number[],
+): string[] =>
   describeLateRouters(
     routers,
-    (report) => report.drained >= revision,
+    ({ draining, ...report }) =>
+      draining === undefined
+        ? report.drained >= revision
+        : report.revision >= revision &&
+          !(Object.hasOwn(draining, service) && draining[service]?.some((one) => numbers.includes(one))),
     `the point where connections opened before revision ${revision} are closed`,
   );
 

@@ -20,11 +20,14 @@ import {
   readStatefulSet,
   clearUndoAnnotations,
 } from './stateful-sets.ts';
+import { changeTrafficSplit, trafficMutations } from './traffic.ts';
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
   const cluster = () => connectKubernetesClients(access.kubernetes, Context.current().cancellationSignal);
   return {
+    ...trafficMutations(access),
+
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
@@ -65,7 +68,7 @@ export const serviceMutations = (access: ServicesAccess) => {
     }),
 
     /**
-     * Finishes a roll: deletes the empty StatefulSets of the `stopped` generations, clears the undo annotations of
+     * Finishes a roll: deletes the empty StatefulSets of the `stopped` generations and the traffic split, clears the undo annotations of
      * generation `stays`, and sets the final disruption budget. If `minAvailable` is omitted, the service is being
      * removed, and its placement, coordination data, worker port and budget are deleted.
      */
@@ -95,6 +98,7 @@ export const serviceMutations = (access: ServicesAccess) => {
             api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: SERVICES_NAMESPACE }),
           );
         }
+        await changeTrafficSplit(access, service, () => undefined);
         const changed = stays === undefined ? undefined : await readStatefulSet(api, service, stays);
         if (changed)
           await patchStatefulSet(api, changed.name, { annotations: clearUndoAnnotations(changed) });

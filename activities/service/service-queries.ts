@@ -22,6 +22,7 @@ import { connectKubernetesClients } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { metricGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
+import { soakQueries } from './soak.ts';
 
 export const serviceQueries = (access: ServicesAccess) => ({
   /** Returns a service's generations, definition and autoscalers. */
@@ -61,6 +62,7 @@ export const serviceQueries = (access: ServicesAccess) => ({
     },
   ),
   ...metricGateQueries(access),
+  ...soakQueries(access),
   ...serviceInstanceQueries(access),
   ...serviceRoutingQueries(access),
 });
@@ -92,8 +94,9 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
             healthy: pod.isUp,
             restarts: pod.restarts,
             routed:
-              registeredAddressMatchesPodIp(pod.ip, routing.hosts.get(pod.number)) ||
-              routing.unready?.includes(pod.number) === true,
+              !routing.standby?.has(pod.number) &&
+              (registeredAddressMatchesPodIp(pod.ip, routing.hosts.get(pod.number)) ||
+                routing.unready?.includes(pod.number) === true),
             ...(pod.isUp ? {} : { because: truncate(await whyPodIsDown(api.core, pod), MAX_REASON_LENGTH) }),
           })),
         );

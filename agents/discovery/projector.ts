@@ -11,9 +11,14 @@ import {
   ROUTING_PROBLEMS_KEY,
   servicePrefix,
   SERVICES_PREFIX,
+  TRAFFIC_SPLITS_PREFIX,
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
-import { buildRoutesFromRegistrations, type RoutingProjection } from '../../domain/discovery/projection.ts';
+import {
+  buildRoutesFromRegistrations,
+  parseEtcdEntries,
+  type RoutingProjection,
+} from '../../domain/discovery/projection.ts';
 import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/routing-table.ts';
 import type { EtcdEntry, SkippedKey, ServiceRoute, ServiceRoutes } from '../../domain/discovery/values.ts';
 import { connectToDiscoveryEtcd, type DiscoveryAccess } from './client.ts';
@@ -23,8 +28,15 @@ import { commitInBatches, putOp, deleteOp } from './transactions.ts';
 import { ReconcileTrigger, runReconcileLoop } from './reconcile-loop.ts';
 import { runEtcdSessions, watchPrefixes } from './session.ts';
 import { readEtcdPrefixSnapshot } from './snapshot.ts';
+import { trafficSplitSchema } from '../../domain/discovery/traffic.ts';
 
-const INPUT_PREFIXES = [MEMBERS_PREFIX, BORDERS_PREFIX, DEFINITIONS_PREFIX, NODES_PREFIX] as const;
+const INPUT_PREFIXES = [
+  MEMBERS_PREFIX,
+  BORDERS_PREFIX,
+  DEFINITIONS_PREFIX,
+  NODES_PREFIX,
+  TRAFFIC_SPLITS_PREFIX,
+] as const;
 const OUTPUT_PREFIXES = [SERVICES_PREFIX, '/projector/', DNS_RECORDS_PREFIX] as const;
 const INTERVAL_MS = 5_000;
 
@@ -78,7 +90,8 @@ async function projectOnce(
     current,
   );
   silence.note(projection, now);
-  const settled = nextRoutingTable({ ...projection, current, silentSince: silence.since, now });
+  const services = withTrafficSplits(projection.services, at(TRAFFIC_SPLITS_PREFIX));
+  const settled = nextRoutingTable({ ...projection, services, current, silentSince: silence.since, now });
   // Grouped by key, not by parsed service, so that services with unreadable keys are included.
   const storedByService = Map.groupBy(
     stored,
@@ -95,6 +108,16 @@ async function projectOnce(
     directors: directors.list(client),
   });
   return settled.lookAt;
+}
+
+function withTrafficSplits(services: ServiceRoutes, entries: readonly EtcdEntry[]): ServiceRoutes {
+  const splits = parseEtcdEntries(entries, TRAFFIC_SPLITS_PREFIX, trafficSplitSchema, []);
+  return new Map(
+    [...services].map(([name, view]) => {
+      const traffic = splits.get(name);
+      return [name, traffic ? { ...view, traffic } : view];
+    }),
+  );
 }
 
 /**

@@ -1,4 +1,8 @@
-import type { HaproxyState } from './haproxy-process.ts';
+import { instanceOfServer } from '../../domain/discovery/haproxy-servers.ts';
+import type { HaproxyState, RouterProcess } from './haproxy-process.ts';
+
+/** A little more than `timeout http-keep-alive`. */
+const KEEP_ALIVE_MS = 11_000;
 
 /** The routing state of one HAProxy process. */
 interface ProcessState {
@@ -6,6 +10,8 @@ interface ProcessState {
   until: number;
   /** The servers in maintenance, each with the last revision at which it still received traffic. */
   readonly out: Map<string, number>;
+  /** When a reload was first seen to have replaced the process. */
+  replacedAt?: number;
 }
 
 /** Tracks which revisions of the routing table HAProxy still uses, in old processes or connections to old servers. */
@@ -16,6 +22,8 @@ export class DrainTracker {
   /** The etcd revision of the oldest routing table that an open connection still uses. */
   drained = 0;
   isDraining = false;
+  /** By service, the instances that are no longer routed, but have a connection or may still get one. */
+  draining: Record<string, number[]> = {};
 
   /** Records HAProxy's current state. @param revision the revision of the current process's routing table */
   update({ current, former }: HaproxyState, revision: number): void {
@@ -35,9 +43,34 @@ export class DrainTracker {
         return [until, ...open.map(([, last]) => last)];
       }),
     );
-    this.isDraining = this.drained < revision;
+    this.draining = this.#drainingInstances(current, former);
+    this.isDraining = this.drained < revision || Object.keys(this.draining).length > 0;
     for (const pid of this.#known.keys())
       if (!processes.some((one) => one.pid === pid)) this.#known.delete(pid);
+  }
+
+  #drainingInstances(current: RouterProcess, former: readonly RouterProcess[]): Record<string, number[]> {
+    const reachable = [current, ...former].flatMap((process) => {
+      const mayConnect = process !== current && this.#mayGetRequests(process);
+      return [...process.servers].flatMap(([name, { isOut, connections }]) =>
+        connections > 0 || (mayConnect && !isOut) ? name : [],
+      );
+    });
+    const unrouted = [...new Set(reachable)].filter((name) => current.servers.get(name)?.isOut !== false);
+    const byService = Map.groupBy(unrouted.map(instanceOfServer), ({ service }) => service);
+    return Object.fromEntries(
+      [...byService].map(([service, all]) => [service, all.map(({ number }) => number)]),
+    );
+  }
+
+  /**
+   * A replaced process serves one more request on each idle connection, from its outdated servers. The streams of an
+   * HTTP/2 client can hide idle connections in the count, so it is trusted only after those have timed out.
+   */
+  #mayGetRequests({ pid, clients, servers }: RouterProcess): boolean {
+    const replacedAt = (this.#stateOf(pid).replacedAt ??= performance.now());
+    const busy = [...servers.values()].reduce((sum, { connections }) => sum + connections, 0);
+    return clients > busy || performance.now() - replacedAt < KEEP_ALIVE_MS;
   }
 
   /** Returns an HAProxy process's routing state. Its revision counts as 0 if it predates this run of the agent. */

@@ -11,12 +11,22 @@ export interface HaproxyServerState {
   /** True if the server is in maintenance and gets no new requests. */
   readonly isOut: boolean;
   readonly connections: number;
+  readonly weight: number;
+  /** The requests that reached the instance. Failed connection attempts are retried elsewhere, and do not count. */
+  readonly sent: number;
+  /** The requests for which it began a response, and how many of those had a status of 500 or more. */
+  readonly answered: number;
+  readonly errors: number;
+  /** The longest time until a response began. */
+  readonly slowestMs: number;
 }
 
 export interface RouterProcess {
   readonly pid: string;
   /** The `description` directive of the loaded config. */
   readonly description: string | undefined;
+  /** The open connections from clients. */
+  readonly clients: number;
   /** Service instances by `<backend>/<server>`. */
   readonly servers: ReadonlyMap<string, HaproxyServerState>;
 }
@@ -103,7 +113,8 @@ export class HaproxyProcess {
   async #readProcess(pid: string): Promise<RouterProcess> {
     const response = await this.#send(`@!${pid}; show info; show stat -1 4 -1`);
     const [, description] = /^description: (.*)$/m.exec(response) ?? [];
-    return { pid, description, servers: parseHaproxyServers(response) };
+    const clients = Number(/^CurrConns: (\d+)$/m.exec(response)?.[1] ?? 0);
+    return { pid, description, clients, servers: parseHaproxyServers(response) };
   }
 
   #send(command: string): Promise<string> {
@@ -150,26 +161,29 @@ const SERVICE_BACKEND = /^service_/;
 export function parseHaproxyServers(response: string): ReadonlyMap<string, HaproxyServerState> {
   const lines = response.split('\n');
   const head = lines.findIndex((line) => line.startsWith('# pxname,'));
-  const names = (lines[head] ?? '').slice(2).split(',');
-  const at = (name: string) => names.indexOf(name);
-  const [backend, server, status, address, connections] = [
-    at('pxname'),
-    at('svname'),
-    at('status'),
-    at('addr'),
-    at('scur'),
-  ] as [number, number, number, number, number];
-  const rows = head < 0 ? [] : lines.slice(head + 1).map((line) => line.split(','));
+  const columns = new Map(
+    (lines[head] ?? '')
+      .slice(2)
+      .split(',')
+      .map((name, at) => [name, at]),
+  );
+  const rows = head < 0 ? [] : lines.slice(head + 1).filter((line) => SERVICE_BACKEND.test(line));
   return new Map(
-    rows
-      .filter((row) => SERVICE_BACKEND.test(row[backend] ?? ''))
-      .map((row) => [
-        `${row[backend]}/${row[server]}`,
-        {
-          address: row[address] ?? '',
-          isOut: row[status]?.startsWith('MAINT') === true,
-          connections: Number(row[connections]),
-        },
-      ]),
+    rows.map((line) => {
+      const row = line.split(',');
+      const text = (name: string): string => row[columns.get(name) ?? -1] ?? '';
+      const sum = (...names: string[]): number => names.reduce((all, name) => all + Number(text(name)), 0);
+      const server = {
+        address: text('addr'),
+        isOut: text('status').startsWith('MAINT'),
+        connections: sum('scur'),
+        weight: sum('uweight'),
+        sent: sum('stot') - sum('wretr', 'wredis', 'econ'),
+        answered: sum('hrsp_1xx', 'hrsp_2xx', 'hrsp_3xx', 'hrsp_4xx', 'hrsp_5xx', 'hrsp_other'),
+        errors: sum('hrsp_5xx'),
+        slowestMs: sum('rtime_max'),
+      };
+      return [`${text('pxname')}/${text('svname')}`, server];
+    }),
   );
 }

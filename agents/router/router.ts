@@ -3,7 +3,12 @@ import { existsSync } from 'node:fs';
 import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
 import { renderHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
-import { DISCOVERY_LEASE_TTL_SECONDS, type RouterReport } from '../../domain/discovery/values.ts';
+import {
+  DISCOVERY_LEASE_TTL_SECONDS,
+  type RollCounts,
+  type RouterReport,
+  type ServiceRoutes,
+} from '../../domain/discovery/values.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import {
   grantAndKeepAliveEtcdLease,
@@ -19,6 +24,7 @@ import { DrainTracker } from './drain-tracker.ts';
 import { readRouterHttpsSettings, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
 import { readRouterInput, withoutConflictingHostPorts, type RouterInput } from './input.ts';
+import { RequestCounter } from './request-counts.ts';
 
 export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** The etcd key for the router's status report, which is written under a lease. */
@@ -41,6 +47,9 @@ export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
 const INTERVAL_MS = 5_000;
 /** First poll interval while connections drain. It grows over time, because a connection can last for hours. */
 const DRAINING_MS = 100;
+/** How often request counts are reported during a roll, and how often if every node has a router. */
+const COUNTING_MS = 250;
+const COUNTING_AMONG_MANY_MS = 1_000;
 /** Delay before a reload, so that changes in quick succession share it. */
 const DEBOUNCE_MS = 100;
 /** Minimum time between reloads. Each one leaves an old process running until its connections have ended. */
@@ -53,11 +62,11 @@ const MIN_RELOAD_INTERVAL_MS = 500;
 export async function runRouter(options: RouterOptions): Promise<void> {
   const configuration = new RouterConfiguration(options.file, options.haproxy);
   configuration.ensure(renderHaproxy(new Map(), options.settings));
-  const drained = new DrainTracker();
+  const trackers = { drained: new DrainTracker(), requests: new RequestCounter() };
   const { leaseSeconds = DISCOVERY_LEASE_TTL_SECONDS, everyMs = INTERVAL_MS } = options;
   await runEtcdSessions({ ...options, name: 'router' }, async (session) => {
     const lease = await grantAndKeepAliveEtcdLease(session, leaseSeconds);
-    const router = new Router(options, configuration, drained, session, lease);
+    const router = new Router(options, configuration, trackers, session, lease);
     const trigger = new ReconcileTrigger();
     await watchPrefixes(session, prefixesOf(options), trigger.fire);
     await watchKey(session, options.key, (report) => {
@@ -77,6 +86,8 @@ class Router {
   readonly #options: RouterOptions;
   readonly #configuration: RouterConfiguration;
   readonly #drained: DrainTracker;
+  readonly #requests: RequestCounter;
+  #counts: Record<string, RollCounts> = {};
   readonly #session: EtcdSession;
   readonly #lease: Lease;
   /** Set if the next round must make the clients of keep-alive connections connect again. */
@@ -93,13 +104,14 @@ class Router {
   constructor(
     options: RouterOptions,
     configuration: RouterConfiguration,
-    drained: DrainTracker,
+    { drained, requests }: { readonly drained: DrainTracker; readonly requests: RequestCounter },
     session: EtcdSession,
     lease: Lease,
   ) {
     this.#options = options;
     this.#configuration = configuration;
     this.#drained = drained;
+    this.#requests = requests;
     this.#session = session;
     this.#lease = lease;
   }
@@ -112,19 +124,29 @@ class Router {
     }
     const { https, metrics } = this.#options;
     const input = await readRouterInput(this.#session.client, prefixesOf(this.#options));
+    const { services } = readServices(input.services);
     const config = await this.#desiredConfig(
       input,
+      services,
       https && readRouterHttpsSettings(https, input.thumbprint),
     );
     const due = this.#dueAt(this.#rejected?.config !== config && this.#configuration.needsReload(config));
     if (due > Date.now()) return due;
-    const error = await this.#load(config, input.revision);
+    const error = await this.#load(config, input.revision, services);
     metrics?.update(input.https, error === undefined);
     await this.#report(error);
     const now = Date.now();
-    if (this.#drained.isDraining)
-      return now + Math.max(DRAINING_MS, (now - this.#configuration.changedAt) / 10);
-    return error === undefined && this.#portsInUse.length === 0 ? undefined : now + INTERVAL_MS;
+    const countingMs = this.#options.settings.isOneOfMany ? COUNTING_AMONG_MANY_MS : COUNTING_MS;
+    return (
+      now +
+      Math.min(
+        this.#drained.isDraining
+          ? Math.max(DRAINING_MS, (now - this.#configuration.changedAt) / 10)
+          : Infinity,
+        Object.keys(this.#counts).length > 0 ? countingMs : Infinity,
+        error === undefined && this.#portsInUse.length === 0 ? Infinity : INTERVAL_MS,
+      )
+    );
   }
 
   /** The earliest time at which the pending change may be loaded. */
@@ -135,11 +157,14 @@ class Router {
       : Math.max(this.#pendingSince + DEBOUNCE_MS, this.#reloadedAt + MIN_RELOAD_INTERVAL_MS);
   }
 
-  async #desiredConfig(input: RouterInput, https: RouterSettings['https']): Promise<string> {
+  async #desiredConfig(
+    input: RouterInput,
+    services: ServiceRoutes,
+    https: RouterSettings['https'],
+  ): Promise<string> {
     const before = this.#configuration.read();
     if (input.services.length === 0 && !input.isProjected && before !== undefined) return before;
     const { settings, servicesAuthority } = this.#options;
-    const { services } = readServices(input.services);
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
     this.#portsInUse = await this.#configuration.portsInUse(ports, settings.bind);
     return renderHaproxy(withoutConflictingHostPorts(services, this.#portsInUse), {
@@ -150,7 +175,7 @@ class Router {
   }
 
   /** Loads the config. Returns an error message if that fails. */
-  async #load(config: string, revision: number): Promise<string | undefined> {
+  async #load(config: string, revision: number, services: ServiceRoutes): Promise<string | undefined> {
     if (this.#rejected?.config === config) return this.#rejected.error;
     try {
       const needsReload = this.#configuration.needsReload(config);
@@ -158,6 +183,7 @@ class Router {
       if (needsReload) this.#reloadedAt = Date.now();
       this.#pendingSince = undefined;
       this.#drained.update(loaded, revision);
+      this.#counts = this.#requests.update(loaded, services);
       this.#rejected = undefined;
       return undefined;
     } catch (cause) {
@@ -172,12 +198,14 @@ class Router {
   async #report(refused: string | undefined): Promise<void> {
     const taken = this.#portsInUse.map((port) => `port ${port} is taken by another program`).join('; ');
     const error = refused ?? (taken || undefined);
-    const { revision, drained } = this.#drained;
-    const status = JSON.stringify([revision, drained, error]);
+    const { revision, drained, draining } = this.#drained;
+    const status = JSON.stringify([revision, drained, draining, this.#counts, error]);
     if (status === this.#reported) return;
     const report: RouterReport = {
       revision,
       drained,
+      draining,
+      ...(Object.keys(this.#counts).length === 0 ? {} : { counts: this.#counts }),
       at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),
       ...(this.#portsInUse.length === 0 ? {} : { taken: this.#portsInUse }),

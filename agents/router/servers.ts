@@ -13,7 +13,10 @@ export function haproxyServersMatchConfig(process: RouterProcess | undefined, co
   const existing = [...process.servers].filter(([, { isOut }]) => !isOut);
   return (
     existing.length === wanted.size &&
-    existing.every(([name, { address }]) => wanted.get(name)?.address === address)
+    existing.every(
+      ([name, { address, weight }]) =>
+        wanted.get(name)?.address === address && wanted.get(name)?.weight === weight,
+    )
   );
 }
 
@@ -38,11 +41,15 @@ export async function updateHaproxyServers(
   });
   // After an address change, connections to the old and the new address could not be told apart.
   if (hasAddressChanged) return undefined;
-  const addCommands = [...wanted].flatMap(([name, { address, options }]) => {
+  const addCommands = [...wanted].flatMap(([name, { address, weight, options }]) => {
     const existing = process.servers.get(name);
     const enable = `set server ${name} state ready`;
-    if (existing !== undefined) return existing.isOut ? [enable] : [];
-    return [`add server ${name} ${address} ${options}`, `enable health ${name}`, enable];
+    if (existing === undefined)
+      return [`add server ${name} ${address} weight ${weight} ${options}`, `enable health ${name}`, enable];
+    return [
+      ...(existing.weight === weight ? [] : [`set weight ${name} ${weight}`]),
+      ...(existing.isOut ? [enable] : []),
+    ];
   });
   await haproxy.command(process, addCommands);
   const removed = [...process.servers].filter(([name, { isOut }]) => !isOut && !wanted.has(name));

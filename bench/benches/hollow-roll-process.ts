@@ -1,9 +1,6 @@
 /** Rolls services in a zone without machines, in a separate network namespace, and sends the measurements to the parent. */
 import { parse } from '../../domain/input/parse.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
-import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
-import { READY_MS } from '../../sandbox/hollow-zone/kubelet.ts';
+import { READY_MS } from '../../sandbox/hollow-zone/applications.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
 import { measureRegistrations } from '../registrations.ts';
@@ -15,13 +12,13 @@ import { sum } from '../processes.ts';
 import { addOperation, ROLL_STAGES } from '../stages.ts';
 import { startCountingCost } from './hollow-roll-cost.ts';
 import { RATE, type HollowRolls } from './hollow-roll.ts';
+import { HollowService } from '../../test/services/hollow-service.ts';
 
-const PORT = 8080;
 const NAMES = { Deployment: 'rolling update of a Deployment', Rollout: 'blueGreen of Argo Rollouts' };
-/** Target for a roll's overhead in seconds (total time minus waiting for readiness), by number of instances. */
-const TARGETS: Readonly<Record<number, number>> = { 5: 3, 20: 4 };
+/** Target for a roll's overhead in seconds (time until the new version has all traffic, minus waiting for readiness), by number of instances. */
+const TARGETS: Readonly<Record<number, number>> = { 5: 1, 20: 1 };
 /** Target for a roll's duration as a multiple of the Deployment's, by number of instances. */
-const RATIO_TARGETS: Readonly<Record<number, number>> = { 500: 1.3 };
+const RATIO_TARGETS: Readonly<Record<number, number>> = { 500: 1.2 };
 
 const { sizes, repeat, withArgo } = JSON.parse(process.argv[2] ?? '') as HollowRolls;
 const figures = new Measurements();
@@ -31,21 +28,23 @@ try {
   const updates = await KubernetesUpdates.start(lab.zone, kinds);
   for (const size of sizes) {
     for (const kind of kinds) await updates.begin(kind, size);
-    await rollTo(size, 'web:0');
+    const service = new HollowService(lab, `web-${size}`, size);
+    await service.deploy('0');
     for (let round = 1; round <= repeat; round++) {
       const group = `n = ${size}`;
       const baselines = new Map<string, number>();
       for (const kind of kinds) {
         const name = NAMES[kind.kind as keyof typeof NAMES];
-        const { seconds, failed } = await withCost(updates, `${group}, ${kind.kind}`, () =>
+        const { seconds, goneSeconds, failed } = await withCost(updates, `${group}, ${kind.kind}`, () =>
           updates.update(kind, size, round, RATE),
         );
         figures.add(name, seconds, { unit: 's', group });
         figures.add(`${name}: failed requests`, failed, { unit: 'calls', group });
+        figures.add(`${name}: old pods gone`, goneSeconds, { unit: 's', group });
         baselines.set(name, seconds);
       }
       const seconds = await withCost(updates, `${group}, zonewright`, () =>
-        measure(size, `web:${round}`, group),
+        measure(updates, service, size, String(round)),
       );
       const target = RATIO_TARGETS[size];
       figures.add('ratio to the Deployment', seconds / (baselines.get(NAMES.Deployment) ?? NaN), {
@@ -78,41 +77,32 @@ async function withCost<T>(updates: KubernetesUpdates, group: string, rollout: (
   return result;
 }
 
-/** Rolls the service under load. Returns the roll's duration in seconds. */
-async function measure(size: number, image: string, group: string): Promise<number> {
-  const load = startHttpLoadGenerator({
-    url: `http://127.0.0.1:${lab.zone.router.httpPort}/`,
-    host: `web-${size}.${lab.zoneState.domain}`,
-    rate: RATE,
-    keepAlive: true,
-  });
-  const handle = await rollTo(size, image);
+/** Rolls the service under load. Returns the seconds until the new version had all traffic. */
+async function measure(
+  updates: KubernetesUpdates,
+  service: HollowService,
+  size: number,
+  tag: string,
+): Promise<number> {
+  const [group, load, began] = [`n = ${size}`, service.load(RATE), performance.now()];
+  const handle = await service.deploy(tag);
+  await updates.untilPodsAreGone();
+  figures.add('old pods gone', (performance.now() - began) / 1_000, { unit: 's', group });
   const { failed, sent } = await load.stop();
   const operation = await readOperationFigures(lab.client, handle.workflowId);
+  const seconds = operation.activities.find(({ type }) => type === 'service.shift')?.to ?? NaN;
+  figures.add('all traffic moved', seconds, { unit: 's', group });
   const batches = operation.activities.filter(({ type }) => type === 'service.grow').length;
   addOperation(figures, group, operation, ROLL_STAGES, NAMES.Deployment);
   const inStages = sum(ROLL_STAGES.map(([, matches]) => stage(operation, matches) ?? 0));
   figures.add('planning, preparing and committing', operation.seconds - inStages, { unit: 's', group });
   const target = TARGETS[size];
-  figures.add('overhead beyond readiness', operation.seconds - (batches * READY_MS) / 1_000, {
+  figures.add('overhead beyond readiness', seconds - (batches * READY_MS) / 1_000, {
     unit: 's',
     group,
     ...(target === undefined ? {} : { target }),
   });
   figures.add('requests', sent, { unit: 'calls', group });
   figures.add('failed requests', failed, { unit: 'calls', group, target: 0 });
-  return operation.seconds;
-}
-
-async function rollTo(size: number, image: string) {
-  const service = `web-${size}`;
-  const written = {
-    num_instances: size,
-    public_endpoints: [{ name: service, port: PORT, scheme: 'http' }],
-    containers: [{ name: 'web', image, port: PORT }],
-  };
-  const spec = parse(servicesSchema, { [service]: written }, 'the bench')[service]!;
-  const handle = await lab.change({ service, spec, options: rollOptionsSchema.parse({ soakSeconds: 0 }) });
-  await handle.result();
-  return handle;
+  return seconds;
 }

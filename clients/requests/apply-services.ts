@@ -19,6 +19,7 @@ import { operationRequest, type OperationRequest, type OperationResult } from '.
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
 import { withDeprecatedApplyFields } from '../terminal/deprecated-fields.ts';
+import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
 
 export interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -95,7 +96,10 @@ function requestApply(
   return operationRequest({
     type: 'ApplyServices',
     ...naming,
-    plan: formatServicesApplyPlan(plan, zoneState),
+    plan: [
+      formatServicesApplyPlan(plan, zoneState),
+      ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
+    ].join('\n'),
     destroys: prune ? gone.map((service) => `service ${service}`) : [],
     document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
     hash: plan.hash,

@@ -20,6 +20,7 @@ import { operationRequest, type OperationRequest, type OperationResult } from '.
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
 import { withDeprecatedServiceChangeFields } from '../terminal/deprecated-fields.ts';
+import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -47,6 +48,7 @@ export async function prepareServiceChange(
     plan: [
       serviceChangeText(plan, recorded[service]?.spec),
       ...notes.map((line) => `note: ${rewordForDisplay(line)}`),
+      ...('next' in plan ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
     document: { plan: withDeprecatedServiceChangeFields(plan), notes, hash: plan.hash },
     hash: plan.hash,

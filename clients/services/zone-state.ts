@@ -10,7 +10,7 @@ import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listZoneManifests, listManifestsToFindZone } from '../zones/manifests.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertBordersSupportOperation, findMachineReleaseVersions } from '../zones/releases.ts';
 
 /**
  * Reads the state of one active zone, including its recorded services.
@@ -31,7 +31,11 @@ export async function readZoneState(
       : listManifestsToFindZone(aws, bucket, zone));
     const manifest = pick(manifests, zone);
     if (operation !== undefined) await assertBordersSupportOperation(context, manifest, { type: operation });
-    return readZoneStateForManifest(aws, bucket, manifest);
+    const state = await readZoneStateForManifest(aws, bucket, manifest);
+    const borders = operation === undefined ? [] : await findMachineReleaseVersions(aws, manifest, 'border');
+    return borders.some(({ activities }) => !activities?.includes('service.shift'))
+      ? { ...state, hasOlderBorder: true }
+      : state;
   });
 }
 

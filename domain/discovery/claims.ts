@@ -4,6 +4,7 @@
  */
 
 import type { RoutingDefinition, ServiceRoute } from './values.ts';
+import { isEqualJson } from '../hash.ts';
 
 /** The names and ports that a service claims besides its own name. Part of its definition. */
 export interface ClaimedHostNamesAndPorts {
@@ -108,4 +109,5 @@ export const routeMatchesDefinition = (
   definition?.scheme === view?.scheme &&
   definition?.hostPort === view?.hostPort &&
   definition?.signIn === view?.signIn &&
+  isEqualJson(definition?.proxy ?? {}, view?.proxy ?? {}) &&
   (definition?.publicNames ?? []).toSorted().join() === (view?.names ?? []).toSorted().join();

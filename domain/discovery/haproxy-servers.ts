@@ -7,11 +7,12 @@ export const SERVER_CHECK_OPTIONS = 'check inter 2s fastinter 500ms fall 2 rise 
 
 export interface RoutedServer {
   readonly address: string;
+  readonly weight: number;
   /** Options for `add server`, which does not apply the backend's `default-server` settings. */
   readonly options: string;
 }
 
-const SERVER = /^ {2}server ([a-z0-9-]+\.\d+) (\S+)$/;
+const SERVER = /^ {2}server ([a-z0-9-]+\.\d+) (\S+)(?: weight (\d+))?$/;
 const DEFAULTS = /^ {2}default-server (.+)$/;
 
 /** The servers in a configuration, keyed by `<backend>/<server>` as in the runtime API. */
@@ -27,8 +28,9 @@ export function parseHaproxyServers(config: string): ReadonlyMap<string, RoutedS
     }
     const [, more] = DEFAULTS.exec(line) ?? [];
     if (more !== undefined && backend !== '') options = `${SERVER_CHECK_OPTIONS} ${more}`;
-    const [, name, address] = SERVER.exec(line) ?? [];
-    if (name !== undefined && address !== undefined) servers.set(`${backend}/${name}`, { address, options });
+    const [, name, address, weight = 1] = SERVER.exec(line) ?? [];
+    if (name !== undefined && address !== undefined)
+      servers.set(`${backend}/${name}`, { address, weight: Number(weight), options });
   }
   return servers;
 }
@@ -39,3 +41,9 @@ export const withoutHaproxyServerLines = (config: string): string =>
     .split('\n')
     .filter((line) => !SERVER.test(line))
     .join('\n');
+
+/** The instance behind a server's name, such as `service_web/web.7`. */
+export function instanceOfServer(name: string): { readonly service: string; readonly number: number } {
+  const [service = '', number] = name.slice(name.indexOf('/') + 1).split('.');
+  return { service, number: Number(number) };
+}

@@ -2,8 +2,8 @@ import { sha256Hex } from '../hash.ts';
 import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
 import { SERVER_CHECK_OPTIONS, withoutHaproxyServerLines } from './haproxy-servers.ts';
 import { haproxySignInSections } from './haproxy-sign-in.ts';
-import { routedInstanceNumbers } from './layout.ts';
-import type { ServiceRoute, ServiceRoutes } from './values.ts';
+import { routeWeights } from './layout.ts';
+import type { NamedServiceRoute, ServiceRoute, ServiceRoutes } from './values.ts';
 
 /** The port on which services are routed by host name and path. */
 const HTTP_PORT = 80;
@@ -33,33 +33,57 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
   const named = [...services].toSorted(([a], [b]) => (a < b ? -1 : 1));
   const { bind = '', httpPort = HTTP_PORT, https } = settings;
   const body = [
+    global(named, settings),
     DEFAULTS,
-    section('frontend http', httpFrontendLines(named, { bind, port: httpPort, https })),
+    section('frontend http', [
+      ...httpFrontendLines(named, { bind, port: httpPort, https }),
+      ...clientTimeout(named),
+    ]),
     ...metricsFrontend(settings),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
     ...named.map(([name, view]) => backend(name, view, settings)),
   ].join('\n');
-  return [`global\n  description ${configDigest(body, settings)}`, global(settings), body].join('\n');
+  return `global\n  description ${configDigest(body)}\n${body}`;
 }
 
 /** The digest in a configuration's `description`, as `show info` reports it. */
 export const haproxyConfigDigest = (config: string): string =>
   /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
 
-const configDigest = (body: string, settings: RouterSettings): string =>
-  `zonewright-${sha256Hex(`${global(settings)}\n${withoutHaproxyServerLines(body)}`).slice(0, 32)}`;
+const configDigest = (body: string): string =>
+  `zonewright-${sha256Hex(withoutHaproxyServerLines(body)).slice(0, 32)}`;
 
 /**
  * Renders HAProxy's `global` section. A reload cuts no connections: the old process exits when its last connection
  * closes. `hard-stop-after` limits the wait for TCP connections that never close.
  */
-const global = ({ statsSocket }: RouterSettings): string => `\
+const global = (services: readonly NamedServiceRoute[], { statsSocket }: RouterSettings): string => `\
   log stderr format raw daemon notice
   stats socket ${statsSocket} mode 660 level admin expose-fd listeners
   hard-stop-after 12h
   maxconn 8000
+  tune.http.maxhdr 256
+  tune.bufsize ${bufferKib(services) * 1_024}
 `;
+
+const HEADER_KIB = 64;
+const IDLE_SECONDS = 3_600;
+
+/** All services share one buffer size. A buffer holds the headers, their index, and those that the router adds. */
+const bufferKib = (services: readonly NamedServiceRoute[]): number =>
+  Math.max(HEADER_KIB, ...services.map(([, { proxy }]) => proxy?.headerKib ?? 0)) + 4;
+
+/**
+ * An idle gRPC stream is an unfinished request, which the default client timeout would end after a minute. HAProxy 2.6
+ * sets that timeout only for a whole frontend.
+ */
+function clientTimeout(services: readonly NamedServiceRoute[]): string[] {
+  const wanted = services.flatMap(([, { scheme, proxy }]) =>
+    scheme === 'tcp' ? [] : (proxy?.idleSeconds ?? (proxy?.http2 ? IDLE_SECONDS : [])),
+  );
+  return wanted.length === 0 ? [] : [`timeout client ${Math.max(60, ...wanted)}s`];
+}
 
 /**
  * HAProxy's `defaults` section. The reasons for its settings:
@@ -125,20 +149,30 @@ function portFrontend(
 }
 
 function backend(name: string, view: ServiceRoute, settings: RouterSettings): string {
-  const { scheme } = view;
+  const { scheme, proxy = {} } = view;
+  const timeouts = {
+    connect: proxy.connectSeconds,
+    server: proxy.responseSeconds,
+    tunnel: proxy.idleSeconds,
+  };
   const hosts = { ...view.hosts, ...view.unready };
   const authority = scheme === 'https' ? settings.servicesAuthority : undefined;
   const defaults = [
     ...(settings.isOneOfMany ? [INFREQUENT_CHECKS] : []),
     ...(authority === undefined ? [] : [tlsTo(`${name}.zone.local`, authority)]),
+    ...(proxy.http2 ? [authority === undefined ? 'proto h2' : 'alpn h2'] : []),
   ];
   // A service whose certificate cannot be verified gets no traffic.
-  const numbers = scheme === 'https' && authority === undefined ? [] : routedInstanceNumbers({ hosts });
+  const weights = scheme === 'https' && authority === undefined ? [] : [...routeWeights(view)];
   return section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
     `balance ${scheme === 'tcp' ? 'leastconn' : 'roundrobin'}`,
+    ...Object.entries(timeouts).flatMap(([of, seconds]) => (seconds ? `timeout ${of} ${seconds}s` : [])),
     ...(defaults.length === 0 ? [] : [`default-server ${defaults.join(' ')}`]),
-    ...numbers.map((number) => `server ${name}.${number} ${hosts[number]}`),
+    ...weights.map(
+      ([number, weight]) =>
+        `server ${name}.${number} ${hosts[number]}${weight === 1 ? '' : ` weight ${weight}`}`,
+    ),
   ]);
 }
 

@@ -25,6 +25,8 @@ const COORDINATION = '/coordination/';
 /** The key prefix that marks services that are over their storage quota and cannot write. */
 export const OVER_QUOTA_PREFIX = '/overfull/';
 export const STALE_ROUTES_PREFIX = '/projector/frozen/';
+/** Rolls write each service's traffic split here. It lies below a prefix that the projectors of every release may read. */
+export const TRAFFIC_SPLITS_PREFIX = '/projector/traffic/';
 /** The key that lists the entries that were skipped when the routing table was built, each with the reason. */
 export const ROUTING_PROBLEMS_KEY = '/projector/problems';
 /** A key that is written with every change below `/services/`. Its revision dates the last change or deletion. */
@@ -40,6 +42,7 @@ export const routerReportKey = (instanceId: string): string => `${ROUTER_REPORTS
 export const nodeRouterReportKey = (node: string): string => `${NODE_ROUTER_REPORTS_PREFIX}${node}`;
 export const overQuotaKey = (service: string): string => `${OVER_QUOTA_PREFIX}${service}`;
 export const staleRoutesKey = (service: string): string => `${STALE_ROUTES_PREFIX}${service}`;
+export const trafficSplitKey = (service: string): string => `${TRAFFIC_SPLITS_PREFIX}${service}`;
 export const nodePrefix = (node: string): string => `${NODES_PREFIX}${node}/`;
 /**
  * Returns the key that exists while a node's agent holds its etcd lease. It distinguishes a service instance that was

@@ -1,5 +1,9 @@
 import { INSTANCE_NUMBER, SERVICE_NAME, servicePrefix, SERVICES_PREFIX } from './keys.ts';
+import { instanceWeights, trafficSplitSchema, type TrafficSplit } from './traffic.ts';
+import { readValue } from './projection.ts';
 import {
+  proxySettingsSchema,
+  type ProxySettings,
   ipAndPortSchema,
   definitionSchema,
   type EtcdEntry,
@@ -14,6 +18,8 @@ export function serviceRouteEtcdEntries(name: string, view: ServiceRoute): Reado
   const keys = new Map([[`${prefix}scheme`, view.scheme as string]]);
   if (view.hostPort !== undefined) keys.set(`${prefix}host_port`, String(view.hostPort));
   if (view.signIn) keys.set(`${prefix}sign_in`, 'true');
+  if (view.proxy) keys.set(`${prefix}proxy`, JSON.stringify(view.proxy));
+  if (view.traffic) keys.set(`${prefix}traffic`, JSON.stringify(view.traffic));
   for (const number of routedInstanceNumbers(view))
     keys.set(`${prefix}hosts/${number}`, view.hosts[number] ?? '');
   for (const [number, address] of Object.entries(view.unready ?? {}))
@@ -28,7 +34,13 @@ export const routedInstanceNumbers = ({ hosts }: Pick<ServiceRoute, 'hosts'>): r
     .map(Number)
     .toSorted((a, b) => a - b);
 
+/** The weight of each instance that routers send traffic to, by ascending number. */
+export const routeWeights = ({ hosts, unready, traffic }: ServiceRoute): ReadonlyMap<number, number> =>
+  instanceWeights(routedInstanceNumbers({ hosts: { ...hosts, ...unready } }), traffic);
+
 interface Draft {
+  proxy?: ProxySettings;
+  traffic?: TrafficSplit;
   scheme?: ServiceRoute['scheme'];
   hostPort?: number;
   signIn?: true;
@@ -65,6 +77,12 @@ function readKey(drafts: Map<string, Draft>, path: readonly string[], value: str
   drafts.set(name, draft);
   if (field === 'scheme' && index === undefined) return readField(draft, 'scheme', value);
   if (field === 'host_port' && index === undefined) return readField(draft, 'hostPort', value);
+  if (field === 'proxy' || field === 'traffic') {
+    const read = readValue(field === 'proxy' ? proxySettingsSchema : trafficSplitSchema, value);
+    if (typeof read === 'string') return read;
+    Object.assign(draft, { [field]: read });
+    return undefined;
+  }
   if (field === 'sign_in') {
     // Fail closed: the service requires sign-in whenever this key exists, whatever its value.
     draft.signIn = true;

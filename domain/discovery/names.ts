@@ -6,6 +6,7 @@ import { MACHINE_ROLES } from '../pki/facts.ts';
 import { DNS_RECORDS_PREFIX } from './keys.ts';
 import { routedInstanceNumbers } from './layout.ts';
 import type { RoutingDefinition, ServiceRoutes } from './values.ts';
+import { instanceWeights } from './traffic.ts';
 
 const ZONE = `${DNS_RECORDS_PREFIX}local/zone/`;
 
@@ -59,7 +60,7 @@ export function zoneDnsRecordEntries(
       .map(([container, port]) => [`${service}-${container}`, port] as const)
       .filter(([name]) => !taken.has(name) && !isMachineName(name));
     for (const [name] of containers) taken.add(name);
-    for (const number of routedInstanceNumbers(view)) {
+    for (const number of instanceWeights(routedInstanceNumbers(view), view.traffic).keys()) {
       const [host = '', port] = (view.hosts[number] ?? '').split(':');
       if (!isMachineName(service)) record(`${service}/${number}`, host, Number(port));
       for (const [name, own] of containers) record(`${name}/${number}`, host, own);

@@ -147,7 +147,7 @@ function addressProblem(address: string, podCidr: string): string | undefined {
 }
 
 function viewOf(
-  { scheme, signIn }: RoutingDefinition,
+  { scheme, signIn, proxy }: RoutingDefinition,
   { publicNames, hostPort }: ClaimedHostNamesAndPorts = { publicNames: [] },
   claims: ReadonlyMap<number, Claim> = new Map(),
 ): ServiceRoute {
@@ -163,6 +163,7 @@ function viewOf(
     ...(unready.length === 0 ? {} : { unready: Object.fromEntries(unready) }),
     ...(hostPort === undefined ? {} : { hostPort }),
     ...(signIn && { signIn }),
+    ...(proxy && { proxy }),
   };
 }
 
@@ -186,7 +187,7 @@ export function parseEtcdEntries<S extends z.ZodType>(
 }
 
 /** Returns the parsed value, or the reason why it cannot be parsed. */
-function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | string {
+export function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | string {
   try {
     const value: unknown = JSON.parse(text);
     const newer = newerFormatIssue(value);

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { SERVICE_NAME } from './keys.ts';
+import type { TrafficSplit } from './traffic.ts';
 
 /** The TTL of registrations and router reports. */
 export const DISCOVERY_LEASE_TTL_SECONDS = 60;
@@ -42,6 +43,17 @@ export const borderSchema = z.object({ name: z.string(), privateIp: z.ipv4().opt
 /** The default of `drain_seconds`. */
 export const DEFAULT_DRAIN_SECONDS = 60;
 
+/** How routers serve a service, as far as that differs from the defaults. */
+export const proxySettingsSchema = z.object({
+  /** Set if the instances speak HTTP/2. */
+  http2: z.literal(true).optional(),
+  connectSeconds: z.number().int().min(1).optional(),
+  responseSeconds: z.number().int().min(1).optional(),
+  idleSeconds: z.number().int().min(1).optional(),
+  headerKib: z.number().int().min(1).optional(),
+});
+export type ProxySettings = z.output<typeof proxySettingsSchema>;
+
 /** `/definitions/<service>`: how a service is routed. Registrations of a service without a definition are ignored. */
 export const definitionSchema = z.object({
   /** The protocol from routers to instances. */
@@ -54,6 +66,7 @@ export const definitionSchema = z.object({
   publicNames: z.array(hostName).default([]),
   /** If set, routers admit only signed-in users to the service. */
   signIn: z.literal(true).optional(),
+  proxy: proxySettingsSchema.optional(),
   /** The container port that is routed. */
   port,
   /** Ports by container name. Each of these containers gets its own DNS name in the zone. */
@@ -98,6 +111,17 @@ export type UnreadyRegistration = z.infer<typeof unreadyRegistrationSchema>;
 /** The value of `/nodes/<node>/agent`, which exists while the node's agent holds its lease. */
 export const agentLivenessSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
 
+const requestCountSchema = z.object({ requests: z.number(), failed: z.number() });
+export type RequestCount = z.output<typeof requestCountSchema>;
+
+const rollCountsSchema = z.object({
+  /** The old instances, in the minute before the roll. */
+  earlier: requestCountSchema,
+  old: requestCountSchema,
+  next: requestCountSchema,
+});
+export type RollCounts = z.output<typeof rollCountsSchema>;
+
 /** A router's status report: the value of `/routers/<instance id>`, which expires with the router's lease. */
 export const routerReportSchema = z.object({
   /** Highest revision of `/services/` that the router has rendered, checked and loaded. */
@@ -109,6 +133,13 @@ export const routerReportSchema = z.object({
   error: z.string().optional(),
   /** Service ports that another program on the border has bound. Everything else is routed. */
   taken: z.array(port).readonly().optional(),
+  /**
+   * By service, the instances that are no longer routed but may still have connections. Routers before 0.4.0 omit this,
+   * and know neither traffic splits nor proxy settings.
+   */
+  draining: z.record(z.string(), z.array(z.number())).optional(),
+  /** The requests of running rolls, by the `countAs` of their traffic splits. */
+  counts: z.record(z.string(), rollCountsSchema).optional(),
   /** Set by an operation, not by the router: asks it to close each keep-alive connection after its next response. */
   reconnect: z.literal(true).optional(),
 });
@@ -147,6 +178,9 @@ export interface ServiceRoute {
   readonly hosts: Readonly<Record<number, string>>;
   /** The same for instances with static endpoints that fail their health check. Routers use them, but DNS does not. */
   readonly unready?: Readonly<Record<number, string>>;
+  readonly proxy?: ProxySettings;
+  /** Set during a roll. */
+  readonly traffic?: TrafficSplit;
 }
 export type ServiceRoutes = ReadonlyMap<string, ServiceRoute>;
 export type NamedServiceRoute = readonly [name: string, view: ServiceRoute];

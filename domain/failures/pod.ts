@@ -32,6 +32,7 @@ export interface PodStatusView {
     readonly type: string;
     readonly status: string;
     readonly message?: string;
+    readonly lastTransitionTime?: Date | string;
   }>;
   readonly initContainerStatuses?: readonly ContainerStatusView[];
   readonly containerStatuses?: readonly ContainerStatusView[];
@@ -67,6 +68,15 @@ export function whyPodIsNotReady(pod: PodStatusView, events: readonly PodEvent[]
   return (
     lastWarning(events) ?? (pod.phase === 'Running' ? 'it is about to be ready' : 'it is being prepared')
   );
+}
+
+/** Explains how a container of a pod last ended, even if it runs again. */
+export function lastExitText({ containerStatuses = [] }: PodStatusView): string | undefined {
+  for (const { name, state, lastState, restartCount } of containerStatuses) {
+    const ended = state?.terminated ?? lastState?.terminated;
+    if (ended) return endedText(name, ended, restartCount, []);
+  }
+  return undefined;
 }
 
 function whyNotReady(container: ContainerStatusView, events: readonly PodEvent[]): string {

@@ -42,6 +42,7 @@ import { serviceGeneration } from './service-generation.ts';
 import { serviceScaleUp } from './service-growth.ts';
 import { servicePlacement } from './service-placement.ts';
 import { serviceScaleDown } from './service-shrink.ts';
+import { serviceTraffic } from './service-traffic.ts';
 import { serviceDeregistration } from './service-withdrawal.ts';
 import { snapshotCopy } from './snapshot-copy.ts';
 import { storeDocument } from './store-document.ts';
@@ -97,6 +98,7 @@ export const resources = {
   'service-growth': serviceScaleUp,
   'service-withdrawal': serviceDeregistration,
   'service-shrink': serviceScaleDown,
+  'service-traffic': serviceTraffic,
   'etcd-backup': etcdBackup,
   'instance-halt': instanceStop,
   'snapshot-copy': snapshotCopy,
@@ -127,4 +129,5 @@ export const KINDS_HANDLED_ON_BORDER = [
   'service-growth',
   'service-withdrawal',
   'service-shrink',
+  'service-traffic',
 ] as const satisfies readonly Kind[];

@@ -1,18 +1,17 @@
 /**
  * A simulated kubelet whose pods are HTTP servers in this process. They become ready after a delay and stop at
- * once. An image from a registry whose name ends in `.invalid` cannot be pulled.
+ * once. An image from a registry whose name ends in `.invalid` cannot be pulled. `applications.ts` has other faults.
  */
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
+import type { ListenOptions, Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import pLimit from 'p-limit';
 import { undefinedIf404 } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import { restartWatchUntilAborted } from '../../activities/service/watch-changes.ts';
 import { ApiServerError, type KubernetesApi } from '../../agents/host/kubernetes.ts';
-
-/** The delay between binding a pod to the node and its containers becoming ready. */
-export const READY_MS = 500;
+import { applicationOf, createApplicationServer, READY_MS } from './applications.ts';
 
 export interface HollowNode {
   readonly node: string;
@@ -46,7 +45,7 @@ const isTrue = ({ status }: V1Pod, type: string): boolean =>
 class HollowKubelet {
   readonly #options: HollowNode;
   /** By pod uid. */
-  readonly #instances = new Map<string, Server>();
+  readonly #instances = new Map<string, AbortController>();
   /** The latest version of each running pod whose status is waiting to be checked, by uid. */
   readonly #changed = new Map<string, V1Pod>();
   readonly #deleted = new Set<string>();
@@ -58,15 +57,15 @@ class HollowKubelet {
   }
 
   stop(): void {
-    for (const server of this.#instances.values()) end(server);
+    for (const instance of this.#instances.values()) instance.abort();
   }
 
   async sync(pod: V1Pod): Promise<void> {
     const { uid = '', deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata ?? {};
-    const server = this.#instances.get(uid);
+    const instance = this.#instances.get(uid);
     if (deletionTimestamp !== undefined) {
       this.#changed.delete(uid);
-      if (server) end(server);
+      instance?.abort();
       this.#instances.delete(uid);
       if (deletionGracePeriodSeconds === 0 || this.#deleted.has(uid)) return;
       this.#deleted.add(uid);
@@ -74,10 +73,10 @@ class HollowKubelet {
       const { name = '', namespace = '' } = pod.metadata ?? {};
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
       await undefinedIf404(core.deleteNamespacedPod({ name, namespace, body }));
-    } else if (server === undefined) {
-      const created = createServer((_, response) => response.end(`${pod.spec?.containers[0]?.image}\n`));
+    } else if (instance === undefined) {
+      const created = new AbortController();
       this.#instances.set(uid, created);
-      setTimeout(() => void this.#begin(pod, created).catch(() => undefined), READY_MS);
+      this.#run(pod, created.signal).catch(() => undefined);
     } else if (isTrue(pod, 'ContainersReady')) {
       this.#changed.set(uid, pod);
       await this.#statusQueue(() => this.#updateReady(uid));
@@ -93,25 +92,38 @@ class HollowKubelet {
     if (isReady !== isTrue(pod, 'Ready')) await this.#setConditions(pod, { Ready: isReady });
   }
 
-  async #begin(pod: V1Pod, server: Server): Promise<void> {
-    if (!this.#instances.has(pod.metadata?.uid ?? '')) return;
-    const { name, image = '' } = pod.spec?.containers[0] ?? {};
-    if (/^[^/]+\.invalid\//.test(image)) {
-      const waiting = { reason: 'ErrImagePull', message: `failed to pull image "${image}": no such host` };
-      const containerStatuses = [
-        { name, image, imageID: '', ready: false, restartCount: 0, state: { waiting } },
-      ];
-      return this.#setConditions(pod, { ContainersReady: false, Ready: false }, { containerStatuses });
-    }
+  async #run(pod: V1Pod, signal: AbortSignal): Promise<void> {
+    const { name, image = '', ports } = pod.spec?.containers[0] ?? {};
+    const { startMs = READY_MS, exitsAfterMs, flapsMs } = applicationOf(image);
     const podIP = this.#nextAddress();
-    const port = pod.spec?.containers[0]?.ports?.[0]?.containerPort;
-    await once(server.listen(port, podIP), 'listening');
-    const status = { phase: 'Running', podIP, podIPs: [{ ip: podIP }] };
-    await this.#setConditions(
-      pod,
-      { ContainersReady: true, Ready: !pod.spec?.readinessGates?.length },
-      status,
-    );
+    const history = { restartCount: 0, lastState: {} };
+    const report = (ready: boolean, state: object = { running: {} }): Promise<void> =>
+      this.#setConditions(
+        pod,
+        { ContainersReady: ready, Ready: ready && !pod.spec?.readinessGates?.length },
+        {
+          phase: 'Running',
+          podIP,
+          podIPs: [{ ip: podIP }],
+          containerStatuses: [{ name, image, imageID: '', ready, state, ...history }],
+        },
+      );
+    for (; ; history.restartCount += 1) {
+      await sleep(startMs, undefined, { signal });
+      if (/^[^/]+\.invalid\//.test(image))
+        return report(false, {
+          waiting: { reason: 'ErrImagePull', message: `failed to pull image "${image}": no such host` },
+        });
+      const exit = await serve(image, { host: podIP, port: ports?.[0]?.containerPort }, signal);
+      if (exitsAfterMs !== 0) await report(true);
+      if (flapsMs !== undefined)
+        for (let ready = false; ; ready = !ready) await report(await sleep(flapsMs, ready, { signal }));
+      if (exitsAfterMs === undefined) return;
+      await sleep(exitsAfterMs, undefined, { signal });
+      exit();
+      history.lastState = { terminated: { exitCode: 1, reason: 'Error', message: 'simulated crash' } };
+      await report(false, history.lastState);
+    }
   }
 
   /** Cycles through the range, so that a recently used address is not reused. */
@@ -126,14 +138,28 @@ class HollowKubelet {
     are: Readonly<Record<string, boolean>>,
     more: object = {},
   ): Promise<void> {
-    const conditions = Object.entries(are).map(([type, is]) => ({ type, status: is ? 'True' : 'False' }));
+    const lastTransitionTime = new Date().toISOString();
+    const conditions = Object.entries(are).map(([type, is]) => ({
+      type,
+      lastTransitionTime,
+      status: is ? 'True' : 'False',
+    }));
     const path = `/api/v1/namespaces/${metadata?.namespace}/pods/${metadata?.name}/status`;
     const body = { metadata: { uid: metadata?.uid }, status: { ...more, conditions } };
     return this.#options.api.patch(path, body, this.#options.signal);
   }
 }
 
-function end(server: Server): void {
-  server.close();
-  server.closeAllConnections();
+/** Starts a pod's server. Returns a function that ends it and cuts its connections, as the signal also does. */
+async function serve(image: string, address: ListenOptions, signal: AbortSignal): Promise<() => void> {
+  const [server, sockets] = [createApplicationServer(image), new Set<Socket>()];
+  server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
+  const exit = (): void => {
+    signal.removeEventListener('abort', exit);
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  signal.addEventListener('abort', exit);
+  await once(server.listen(address), 'listening');
+  return exit;
 }

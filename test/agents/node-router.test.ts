@@ -96,7 +96,7 @@ suite('node router', { timeout: 120_000 }, () => {
       const found = await routing();
       return (
         found.hosts.size === 2 &&
-        !undrainedRouters(found, found.revision).some((one) => one.includes(BORDER)) &&
+        !undrainedRouters(found, found.revision, [1]).some((one) => one.includes(BORDER)) &&
         found
       );
     }, 'the border routes to both');
@@ -104,7 +104,7 @@ suite('node router', { timeout: 120_000 }, () => {
       outdatedRouters(late).join(),
       new RegExp(`^HAProxy router of ${node} is at \\d+, not yet at revision`),
     );
-    assert.equal(undrainedRouters(late, late.revision).length, 1);
+    assert.equal(undrainedRouters(late, late.revision, [1]).length, 1);
     const { nodeRouters } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual([nodeRouters?.count, nodeRouters?.upToDate], [1, 0]);
     const { kvs } = await root.get(nodeRouterReportKey(node)).exec();

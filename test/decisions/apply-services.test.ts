@@ -86,12 +86,12 @@ decisionTable({ type: 'ApplyServices', world, input: { services } }, [
   },
   {
     when: 'it is aborted before the first service is committed',
-    aborted: 'service.announced',
+    aborted: 'service.shift',
     then: 'Aborted',
   },
   {
     when: 'it is cancelled before the first service is committed',
-    cancelled: 'service.steady',
+    cancelled: 'service.watch',
     then: 'Aborted',
   },
 ]);

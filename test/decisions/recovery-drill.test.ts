@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { MINUTE } from '../../domain/durations.ts';
 import { zoneFacts } from '../domain/zone-fixtures.ts';
-import { DEFAULT_REPLY, fails } from './cloud.ts';
+import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
 import { WEB_AND_DB, withServices } from './running-services.ts';
@@ -40,6 +40,17 @@ decisionTable({ type: 'RecoveryDrill', world, input, isAlone: true }, [
     answers: { 'objects.restore': fails('GateFailed', 'the API server refused') },
     then: 'GateFailed',
     message: /the API server refused/,
+    successor: 'destroyed',
+  },
+  {
+    when: 'a service answers, and then restarts',
+    answers: {
+      'service.instances': inSequence(
+        ...[0, 0, 1].map((restarts) => [{ instance: 1, healthy: true, routed: true, restarts }]),
+      ),
+    },
+    then: 'GateFailed',
+    message: /@1 did not stay healthy/,
     successor: 'destroyed',
   },
   {

@@ -17,7 +17,13 @@ const queued = (wanted: ServiceSpec) => {
   return { ...desired, queued: true, approvedPlan: queuedChangeHash('zone03', desired) };
 };
 
-const phases = [
+const olderBorder = { 'service.look': { known: [] } };
+const instance = (restarts, address = '10.64.0.2') => [
+  { instance: 4, node: 'a', address, healthy: true, routed: true, restarts },
+];
+
+const phases = ['service.grow', 'service.shift', 'service.watch', 'service.drained'];
+const phasesWithOlderBorder = [
   'service.grow',
   'service.announced',
   'service-withdrawal.create services/web/g1/withdrawal',
@@ -66,7 +72,7 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
   },
   {
     when: 'the new instances do not stay healthy',
-    answers: { 'service.steady': fails('GateFailed') },
+    answers: { 'service.watch': fails('GateFailed') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
   },
@@ -75,6 +81,43 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     aborted: during,
     then: 'Aborted',
   })),
+  ...phasesWithOlderBorder.map((during) => ({
+    when: `it is aborted during ${during} with an older border`,
+    answers: olderBorder,
+    input: { options: { soakSeconds: 1 } },
+    aborted: during,
+    then: 'Aborted',
+  })),
+  {
+    when: 'an instance restarts during the soak with an older border',
+    answers: { ...olderBorder, 'service.instances': inSequence(instance(0), instance(1)) },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
+    message: /web@4 did not stay healthy: it restarted.*service logs zone03 web --instance 4 --previous/,
+  },
+  {
+    when: 'an instance moves during the soak with an older border',
+    answers: { ...olderBorder, 'service.instances': inSequence(instance(0), instance(1, '10.64.0.3')) },
+    input: { options: { soakSeconds: 1 } },
+    then: 'done',
+    ...rolled,
+  },
+  {
+    when: 'gRPC is asked of an older border',
+    answers: olderBorder,
+    input: {
+      spec: { ...spec, public_endpoints: [{ name: 'web', port: spec.containers[0].port, scheme: 'grpc' }] },
+    },
+    then: 'InvalidInput',
+    message: /scheme: "grpc".*zonewright migrate/s,
+    changes: [],
+  },
+  {
+    when: 'an abort arrives while the old instances stop',
+    aborted: 'service.retire',
+    then: 'done',
+    ...rolled,
+  },
   { when: 'it is cancelled while the old instances drain', cancelled: 'service.drained', then: 'Aborted' },
   { when: 'an abort arrives after the commit point', aborted: 'service.settle', then: 'done', ...rolled },
 ]);
@@ -197,7 +240,7 @@ const tight = { spec: { ...spec!, strategy: { surge: 0, max_unavailable: 2 } } }
 
 decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...tight } }, [
   { when: 'surge is 0', then: 'done', ...rolled },
-  ...['service-shrink.create services/web/g1/stop-1', 'service.grow', 'service.steady'].map(
+  ...['service-shrink.create services/web/g1/stop-1', 'service.grow', 'service.watch'].map(
     (during): Case<'RollingServiceUpdate'> => ({
       when: `surge is 0 and it is aborted during ${during}`,
       aborted: during,

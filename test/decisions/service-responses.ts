@@ -3,6 +3,7 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
+import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 
 /** Describes a service with all requested instances registered and healthy. */
 function describeService(world: World, service: string): ServiceDescription {
@@ -15,7 +16,7 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: borderVersionDependentAttributes(),
+    known: [...borderVersionDependentAttributes(), SPLITS_TRAFFIC],
     ...(definition ? { definition: definition.definition } : {}),
   };
 }
@@ -36,6 +37,9 @@ export const serviceResponses: Pick<
   'service.grow': nothing,
   'service.gate': nothing,
   'service.steady': nothing,
+  'service.watch': nothing,
+  'service.shift': nothing,
+  'service.retire': nothing,
   'service.stopped': nothing,
   'service.announced': ({ service }, world) => ({
     revision: 7,
@@ -47,6 +51,7 @@ export const serviceResponses: Pick<
   'service.undefine': ({ service }, world) => world.forget('service-definition', service),
   'service.stop': nothing,
   'service.settle': ({ service, stopped, stays, minAvailable }, world) => {
+    world.forget('service-traffic', service);
     // Changes to the generation that stays are now permanent.
     if (stays !== undefined)
       for (const kind of ['service-growth', 'service-withdrawal', 'service-shrink'] as const)

@@ -65,6 +65,19 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     },
   },
   {
+    when: 'a service instance restarts during the soak',
+    input: { onFailure: 'roll-back', soakMs: 2_000 },
+    answers: {
+      'service.instances': inSequence(
+        ...[0, 1].map((restarts) => [{ instance: 1, healthy: true, routed: true, restarts }]),
+      ),
+    },
+    then: 'GateFailed',
+    message: /web@1 did not stay healthy.*service logs zone04 web/,
+    left: ['folder'],
+    successor: 'destroyed',
+  },
+  {
     when: 'the objects cannot be restored, and moves no traffic',
     input: { carryObjects: true, onFailure: 'roll-back' },
     answers: { 'objects.restore': { failed: { count: 1, first: ['Secret shop/db: forbidden'] } } },

@@ -124,12 +124,12 @@ export class ServiceHarness<Z extends TestZone> {
   }
 
   /** Starts a change of one service, with its plan already approved. */
-  change(wish: DesiredService): Promise<WorkflowHandle> {
+  change(wish: DesiredService, input: object = {}): Promise<WorkflowHandle> {
     const { service } = wish;
     const { hash } = planServiceChangeOrThrow(
       buildChangeRequest(this.zoneState, wish, this.recorded[service]),
     );
-    return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
+    return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, ...input, approvedPlan: hash });
   }
 
   /** Starts applying a services file, with the plan already approved. */

@@ -99,9 +99,20 @@ describe('npm start', { timeout: 1_200_000 }, () => {
       .filter(({ type }) => WORKFLOWS.includes(type));
     assert.deepEqual(
       shown.map(({ type }) => type),
-      WORKFLOWS,
+      WORKFLOWS.toSpliced(2, 0, 'RollingServiceUpdate'),
     );
-    for (const { type, id = '' } of shown) {
+    assert.match(
+      demo.screen,
+      /the new instances failed 100\.0% .* the old ones 0\.0%.*everything was undone/s,
+    );
+    const { operations } = await json('op', 'list', '--all');
+    const rolls = operations.filter(({ type }) => type === 'RollingServiceUpdate');
+    assert.deepEqual(
+      rolls.map(({ state }) => state).toSorted((a, b) => a.localeCompare(b)),
+      ['done', 'failed'],
+    );
+    // Both rolls have the same id.
+    for (const { type, id = '' } of shown.toSpliced(2, 2)) {
       const { operation } = await json<{ operation: { type: string; state: string } }>('op', 'show', id);
       assert.deepEqual([operation.type, operation.state], [type, 'done']);
     }
@@ -125,8 +136,9 @@ describe('npm start', { timeout: 1_200_000 }, () => {
 
   test('no request failed during the roll or the drain', () => {
     const loads = [...demo.screen.matchAll(/^ {2}(\d+) requests, (\d+) failed.*$/gm)];
-    assert.equal(loads.length, 2, demo.screen);
-    for (const [line, sent, failed] of loads) {
+    assert.equal(loads.length, 3, demo.screen);
+    // The second is the bad release.
+    for (const [line, sent, failed] of loads.toSpliced(1, 1)) {
       assert.ok(Number(sent) >= MIN_REQUESTS, line);
       assert.equal(Number(failed), 0, line);
     }

@@ -63,9 +63,10 @@ test('the printed link lists the stuck roll, the old version serves, and the pri
   assert.equal(listed.execution.workflowId, 'roll-zone03-web');
   assert.equal(await (await fetch(/curl (\S+)/.exec(screen)![1]!)).text(), 'web:v2\n');
   const pods = () => runHint(/^.*--kubeconfig .*$/m);
-  assert.match(pods(), /ErrImagePull/);
+  assert.match(screen, /the new instances failed 100\.0% .* the old ones 0\.0%/);
+  assert.match(pods(), /web-g3-/);
   assert.equal((await run('op decide roll-zone03-web roll-back')).code, 0);
-  await until('the new pods to go', 60, async () => !pods().includes('ErrImagePull'));
+  await until('the new pods to go', 60, async () => !pods().includes('web-g3-'));
 });
 
 test('a second start changes nothing, and what needs machines is refused with the reason', async () => {

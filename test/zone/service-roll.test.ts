@@ -26,6 +26,7 @@ import {
   roll,
   services,
   startLoads,
+  stoppingEarly,
   waitForStep,
   versionFile,
 } from './web-service.ts';
@@ -89,7 +90,7 @@ async function deadService(): Promise<void> {
 const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
   'a roll completes if the Temporal worker is killed while it deregisters instances': async () => {
     assert.equal((await roll(versionFile('v3'), '--detach')).code, 0);
-    await waitForStep('withdraw');
+    await waitForStep('announce');
     await killAndRestart('workers');
     assert.match((await follow()).stdout, /"state": "done"/);
   },
@@ -120,8 +121,10 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
     assert.match((await good('service', 'history', ZONE, 'web')).stdout, /web v7[^]*web v8/);
   },
   'another service without healthy instances can be rolled, rolled back and removed': deadService,
-  'a roll is aborted while it deregisters old instances': () => abortRollAt('withdraw', versionFile('v4')),
-  'a roll is aborted while it stops old instances': () => abortRollAt('stop', versionFile('v5')),
+  'a roll is aborted while it deregisters old instances': () =>
+    abortRollAt('withdraw', stoppingEarly(versionFile('v4'))),
+  'a roll is aborted while it stops old instances': () =>
+    abortRollAt('stop', stoppingEarly(versionFile('v5'))),
   'a roll is aborted after old instances have stopped': () => abortRollAt('watch', versionFile('v6')),
 };
 

@@ -105,3 +105,12 @@ export async function removeAll(border: Machine): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
   assert.equal(left.trim(), '');
 }
+
+/** Makes the roll to this file stop the old instances before its soak, where it can still be aborted. */
+export function stoppingEarly(file: string): string {
+  writeFileSync(
+    file,
+    readFileSync(file, 'utf8').replace(/^web:\n/m, '$&  strategy: { keep_old_instances: false }\n'),
+  );
+  return file;
+}

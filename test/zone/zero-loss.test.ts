@@ -22,6 +22,7 @@ import {
   removeAll,
   roll,
   rollClosedAt,
+  stoppingEarly,
   waitForStep,
 } from './web-service.ts';
 import { figuresOf, writeReport, type Row } from './zero-loss-report.ts';
@@ -54,7 +55,7 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     (scenario: Scenario): Scenario =>
     async (recording) => {
       assert.equal((await roll(next(), '--detach')).code, 0);
-      await waitForStep('withdraw');
+      await waitForStep('announce');
       recording.mark();
       const markedAt = new Date();
       await scenario(recording);
@@ -114,8 +115,9 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     'the central Temporal worker is killed': survives(() => killAndRestart('workers')),
     'the Temporal server is killed': survives(() => killAndRestart('temporal')),
     'a broken version is rolled back': assertRolledBack,
-    'the roll is aborted while it deregisters old instances': () => abortRollAt('withdraw', next()),
-    'the roll is aborted while old instances stop': () => abortRollAt('stop', next()),
+    'the roll is aborted while it deregisters old instances': () =>
+      abortRollAt('withdraw', stoppingEarly(next())),
+    'the roll is aborted while old instances stop': () => abortRollAt('stop', stoppingEarly(next())),
     "the zone's Temporal worker is killed": survives(killed('zonewright-zone-worker', 'border-0')),
     'the roll is aborted while new instances start': () => abortRollAt('start', next()),
     'a broken version of a broken service is rolled back': async () => {
@@ -127,7 +129,7 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
       await survives(async () => undefined)(recording);
     },
     'the roll is aborted while it registers new instances': () => abortRollAt('announce', next()),
-    'the roll is aborted after old instances have stopped': () => abortRollAt('watch', next()),
+    'the roll is aborted while old instances stand by': () => abortRollAt('watch', next()),
     'the router, HAProxy, is killed': survives(routerIsKilled),
     'a machine with instances loses its power': survives(losesPower),
   };

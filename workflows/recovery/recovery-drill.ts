@@ -5,10 +5,10 @@
  * 1. Pin the backup. It is unpinned after step 4, whatever the outcome.
  * 2. Create the temporary zone (CreateZone).
  * 3. Restore the Kubernetes objects in isolation (RestoreObjects), and start the services (ApplyServices).
- * 4. Check that the services answer through the zone's router.
+ * 4. Check that the services answer through the zone's router, and then stay healthy for half a minute.
  * 5. Destroy the temporary zone (DestroyZone), also after a failure, an abort or the timeout.
  */
-import { ApplicationFailure, CancellationScope, isCancellation, TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, CancellationScope, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { formatDuration } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -25,6 +25,7 @@ import { storePlanAndReturnSummary } from '../runtime/plan.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
+import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../service/soak.ts';
 
 type Input = InputOf<'RecoveryDrill'>;
 
@@ -54,7 +55,7 @@ export const recoveryDrill = (raw: unknown): Promise<RecoveryReport> =>
 const isKept = (error: TemporalFailure): boolean =>
   error instanceof ApplicationFailure && error.type === NO_ROLLBACK_FAILURE_TYPE;
 
-function rebuild(operation: Operation, plan: DrillOutline, input: Input): Promise<RecoveryReport> {
+async function rebuild(operation: Operation, plan: DrillOutline, input: Input): Promise<RecoveryReport> {
   const { zone, spec, creation } = plan;
   const facts = { ...plan.facts, drill: { of: input.zone, operation: operation.id } };
   const create = (): Promise<unknown> =>
@@ -64,7 +65,20 @@ function rebuild(operation: Operation, plan: DrillOutline, input: Input): Promis
       what: `create the temporary ${zone}`,
       input: { zone, spec, facts, approvedPlan: creation },
     });
-  return rebuildZone(operation, plan, { bucket: input.bucket, create, isolated: true });
+  const report = await rebuildZone(operation, plan, { bucket: input.bucket, create, isolated: true });
+  if (plan.services.length > 0 && patched(STRICT_SOAK)) await soakServices(operation, plan);
+  return report;
+}
+
+const SOAK_SECONDS = 30;
+const GIVE_UP_SECONDS = 300;
+
+/** A real recovery does not wait for this, so it is not part of the reported recovery time. */
+function soakServices(operation: Operation, { zone, services }: DrillOutline): Promise<void> {
+  const histories = services.map(({ service }) => new InstanceHistory({ zone, service }));
+  return operation.asStep('watch services', () =>
+    pollUntilHealthyFor(histories, `the instances of ${zone}`, SOAK_SECONDS, GIVE_UP_SECONDS),
+  );
 }
 
 /** Cancels `body` when the drill's time is up. A child operation that is cancelled rolls itself back first. */

@@ -37,6 +37,8 @@ const MUTATING_WAITS = [
   'secrets.probe',
   'secrets.rewrite',
   'service.grow',
+  'service.retire',
+  'service.shift',
   'zone.wiped',
 ] as const satisfies readonly (keyof MutationActivities)[];
 

@@ -1,4 +1,9 @@
-import { CancellationScope, CancelledFailure, workflowInfo } from '@temporalio/workflow';
+import {
+  ActivityCancellationType,
+  CancellationScope,
+  CancelledFailure,
+  workflowInfo,
+} from '@temporalio/workflow';
 import { MAX_DURATION_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
@@ -45,6 +50,8 @@ export interface OperationWaitOptions {
   readonly zone?: string;
   /** The activity's summary in the Temporal UI (default: "waiting for <what>"). */
   readonly summary?: string;
+  /** An abort does not wait for the activity to end. Only for activities that change nothing. */
+  readonly cancelsAtOnce?: true;
 }
 
 export interface NonCancellableOptions {
@@ -197,7 +204,11 @@ export class Operation extends RunControl {
       progressMs,
       ...(toAdd === undefined ? {} : { toAdd }),
     };
-    const activityOptions = { ...pollingOptions(giveUpMs, attemptMs), summary };
+    const activityOptions = {
+      ...pollingOptions(giveUpMs, attemptMs),
+      summary,
+      ...(options.cancelsAtOnce && { cancellationType: ActivityCancellationType.TRY_CANCEL }),
+    };
     try {
       return await this.status.whileWaiting(note, () =>
         isMutatingWaitActivity(name)

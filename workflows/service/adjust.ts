@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import {
   addedInstances,
@@ -10,7 +11,10 @@ import { isEqualJson } from '../../domain/hash.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
-import { startServiceInstancesInBatches, drainAndStopServiceInstances, type RollResult } from './roll.ts';
+import { startServiceInstancesInBatches, drainAndStopServiceInstances } from './instances.ts';
+import type { RollResult } from './roll.ts';
+import { soakByPolling, soakOnBorder, splitsTraffic, STRICT_SOAK } from './soak.ts';
+import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import { waitUntilInstancesRegistered, waitUntilRoutersLoadDefinition } from './waits.ts';
 
@@ -26,6 +30,7 @@ export async function updateServiceInPlace(
   const serving = found.generations.reduce((sum, one) => sum + one.announced, 0);
   await recorder.beginAdjustment(plan);
   if (toStart.count > 0) await start(operation, plan, toStart, serving);
+  if (toStart.count > 0 && patched(STRICT_SOAK)) await soak(operation, plan, toStart, found);
   if (!isEqualJson(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [serviceDefinitionUpdateStep(plan)]);
     await waitUntilRoutersLoadDefinition(operation, plan);
@@ -58,6 +63,22 @@ async function start(
   });
   await operation.asStep(`announce ${text}`, () =>
     waitUntilInstancesRegistered(operation, plan, { service, ...toStart }, toStart.count),
+  );
+}
+
+async function soak(
+  operation: Operation,
+  plan: InPlaceServiceChange,
+  added: Generation,
+  found: ServiceDescription,
+): Promise<void> {
+  const { zone, service, health, options, spec } = plan;
+  const seconds = options.soakSeconds ?? defaultSoakSeconds(spec.strategy);
+  if (seconds === 0) return;
+  if (!splitsTraffic(found)) return soakByPolling(operation, plan, added, health, seconds);
+  const step = `watch ${formatServiceInstanceRange(service, added)}`;
+  await operation.askOnFailure(step, () =>
+    operation.asStep(step, () => soakOnBorder(operation, plan, { zone, service, health, ...added }, seconds)),
   );
 }
 

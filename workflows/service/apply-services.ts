@@ -26,7 +26,8 @@ import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { readServicesInBatches, readRecordedServices } from '../manifest/services.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
-import { waitUntilServiceInstancesStopped, rollService, type RollResult } from './roll.ts';
+import { waitUntilServiceInstancesStopped } from './instances.ts';
+import { rollService, type RollResult } from './roll.ts';
 import {
   syncRecordWithRunningServices,
   withoutInstanceStatus,

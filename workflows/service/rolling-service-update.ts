@@ -6,11 +6,10 @@
  * 1. Set the disruption budget and the placement. Undo: restore the previous ones.
  * 2. Create the new generation and update the service definition. Undo: restore the definition, then drain and
  *    delete the generation.
- * 3. Start the new instances in batches, pause at the canary, and wait until every router knows them.
- * 4. Deregister and drain the old instances. Undo: register them again.
- * 5. Stop the old instances. Undo: start them again.
- * 6. Wait for the soak time and the metric gate.
- * 7. Commit point: delete the old generations and record the revision.
+ * 3. Start the new instances in batches, and pause at each step of the canary.
+ * 4. Move all traffic to them. The old instances keep running. After any failure, the traffic moves back first.
+ * 5. Wait for the soak time and the metric gate, and until the old instances have no connections.
+ * 6. Commit point: stop and delete the old generations, and record the revision.
  *
  * If no instance has to be replaced, `updateServiceInPlace` scales the running generation instead. `steps.ts` links each step
  * that has an undo to its resource handler.

@@ -94,11 +94,12 @@ export async function waitUntilInstancesDrained(
   target: ServiceWaitParams,
   going: readonly Generation[],
   drainSeconds: number,
+  wait: Operation['waitFor'] = operation.waitFor,
 ): Promise<readonly string[]> {
   const { service } = target;
   const text = going.map((one) => formatServiceInstanceRange(service, one)).join(', ');
   const { cut } = await retryWhileFrozen(operation, target, () =>
-    operation.waitFor['service.drained'](
+    wait['service.drained'](
       { service, going: going.map(({ first, count }) => ({ first, count })), drainSeconds },
       {
         ...serviceWaitOptions(

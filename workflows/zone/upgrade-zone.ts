@@ -29,6 +29,7 @@ import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { checkCluster, checkObjectReadiness } from './inspect.ts';
+import { InstanceHistory, STRICT_SOAK } from '../service/soak.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;
@@ -55,8 +56,9 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
     const { plan, soakUntil } = checkpoint;
     const { zone, to, names } = plan;
     const next = { zone: to, facts: input.facts };
-    await checkHealthUntil(operation, next, soakUntil, () =>
-      continueAsNewIfHistoryIsLong(operation, checkpoint),
+    const soak = patched(STRICT_SOAK) ? { services: plan.services, soakMs: plan.soakMs } : {};
+    await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
+      continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
     );
     const destroyed = await confirmDestruction(operation, input, plan);
     // Check again, because the user may have taken days to answer.
@@ -227,34 +229,47 @@ const WATCHES_RESOURCES = 'soak-watches-resources';
 interface Watched {
   readonly zone: string;
   readonly facts: ZoneFacts;
+  /** Services whose instances must neither restart nor lose their health. */
+  readonly services?: readonly string[];
+  /** The period of health that starts again after a fault of the zone. */
+  readonly soakMs?: number;
 }
 
 /**
  * Checks a zone's health until a given time, and once more then. Asks the user if it stays unhealthy for too long.
  *
- * @param until milliseconds since the epoch; a time in the past only requires the zone to be healthy now
+ * @param end milliseconds since the epoch; a time in the past only requires the zone to be healthy now
  * @param between called between two checks
  */
 async function checkHealthUntil(
   operation: Operation,
-  { zone, facts }: Watched,
-  until: number,
-  between: () => Promise<void> = async () => undefined,
+  { zone, facts, services = [], soakMs }: Watched,
+  end: number,
+  between: (until: number) => Promise<void> = async () => undefined,
 ): Promise<void> {
   const objects = await initialObjects(operation, facts);
+  let [until, wasHealthy] = [end, true];
   const what = `watch ${zone}`;
   const pauseMs = Math.min(Math.max((until - Date.now()) / 10, MIN_PAUSE_MS), MAX_PAUSE_MS);
   const summary = `${zone} to be healthy${until > Date.now() ? ` until ${formatTime(new Date(until).toISOString())}` : ''}`;
   const watch = async () => {
+    const histories = new Map(services.map((service) => [service, new InstanceHistory({ zone, service })]));
     for (let healthyAt = Date.now(); ;) {
       await operation.waitIfPaused();
       const ofCluster = clusterProblems(await checkCluster(zone, { onlyIll: true }));
       const problems = [...ofCluster, ...(await checkObjectReadiness(zone, objects))];
+      const startsAgain = !wasHealthy;
+      // A retry after a failed instance starts again too.
+      wasHealthy = false;
+      if (ofCluster.length === 0 && services.length > 0)
+        problems.push(...(await disturbedServices(histories, startsAgain)));
       const now = Date.now();
+      wasHealthy = problems.length === 0;
+      if (startsAgain && soakMs !== undefined) until = now + soakMs;
       if (problems.length === 0) healthyAt = now;
       else if (now - healthyAt >= RECOVERY_MS) throw unhealthy(zone, problems);
       if (problems.length === 0 && now >= until) return;
-      if (problems.length === 0) await between();
+      if (problems.length === 0) await between(until);
       await sleep(problems.length > 0 ? MIN_PAUSE_MS : Math.min(pauseMs, until - now), {
         summary: `waiting for ${summary}`,
       });
@@ -263,6 +278,16 @@ async function checkHealthUntil(
   await operation.askOnFailure(what, () =>
     operation.asStep(what, () => operation.status.whileWaiting({ what: summary }, watch), summary),
   );
+}
+
+async function disturbedServices(
+  histories: ReadonlyMap<string, InstanceHistory>,
+  isExcused: boolean,
+): Promise<string[]> {
+  const looks = [...histories].map(async ([service, history]) =>
+    (await history.look(isExcused)) ? [] : [`instances of ${service} are unhealthy or have moved`],
+  );
+  return (await Promise.all(looks)).flat();
 }
 
 async function initialObjects(

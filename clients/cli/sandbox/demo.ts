@@ -42,6 +42,10 @@ export interface Chapter {
   readonly args: readonly string[];
   /** Whether requests are sent to the service while the command runs. */
   readonly underLoad?: boolean;
+  /** Requests are meant to fail, so they are left out of the demo's total. */
+  readonly isBadRelease?: true;
+  /** The command is meant to fail, with a result that matches this. */
+  readonly failsWith?: RegExp;
   /** The key of the command's result. Default: the command's name. */
   readonly name?: string;
   readonly before?: () => Promise<void>;
@@ -74,7 +78,7 @@ export function createDemoZone(narrator: DemoNarrator, file: string): Promise<Co
 /**
  * Returns the demo's steps that run after the zone is created.
  *
- * @param home folder to write the second version of the example service to
+ * @param home folder to write further versions of the example service to
  */
 export function fullChapters({ zone }: DemoZone, home: string): readonly Chapter[] {
   return [
@@ -90,12 +94,30 @@ export function fullChapters({ zone }: DemoZone, home: string): readonly Chapter
         zone,
         DEMO_SERVICE,
         '--file',
-        writeSecondVersion(home),
+        writeVersion(home, 'v2'),
         '--soak',
         '1s',
         '--yes',
       ],
       underLoad: true,
+    },
+    {
+      title: 'Roll to a version that is healthy but answers with 500: the roll stops it and goes back',
+      name: 'bad release',
+      args: [
+        'service',
+        'roll',
+        zone,
+        DEMO_SERVICE,
+        '--file',
+        writeVersion(home, 'v3', FAILS_REQUESTS),
+        '--on-failure',
+        'roll-back',
+        '--yes',
+      ],
+      underLoad: true,
+      isBadRelease: true,
+      failsWith: /the new instances failed .*everything was undone/,
     },
     { title: '4/6 Back up etcd, and verify the backup by restoring it', args: ['etcd', 'backup', zone] },
     { title: '5/6 Join a worker node', args: ['node', 'join', zone, '--yes'] },
@@ -107,10 +129,18 @@ export function fullChapters({ zone }: DemoZone, home: string): readonly Chapter
   ];
 }
 
-function writeSecondVersion(home: string): string {
+/** Health checks do not pass the router, so they lack this header. */
+const FAILS_REQUESTS = "response.writeHead(request.headers['x-forwarded-for'] ? 500 : 200)";
+
+function writeVersion(home: string, version: string, response = 'response'): string {
   mkdirSync(home, { recursive: true });
-  const path = join(home, 'services-v2.yml');
-  writeFileSync(path, readFileSync(SERVICES, 'utf8').replaceAll('web v1', 'web v2'));
+  const path = join(home, `services-${version}.yml`);
+  writeFileSync(
+    path,
+    readFileSync(SERVICES, 'utf8')
+      .replaceAll('web v1', `web ${version}`)
+      .replace('response.end', `${response}.end`),
+  );
   return path;
 }
 
@@ -137,9 +167,9 @@ export async function runDemoOperations(
     const report = await load?.stop();
     code = result.code;
     results[name] = result.document;
-    if (report !== undefined) {
+    if (report !== undefined) narrator.print(`  ${loadText(report)}`);
+    if (report !== undefined && !chapter.isBadRelease) {
       reports.push(report);
-      narrator.print(`  ${loadText(report)}`);
       if (code === EXIT.done && report.failed > 0) code = EXIT.failed;
     }
     narrator.print(`  ${name}: ${took}`);
@@ -151,7 +181,7 @@ export async function runDemoOperations(
 
 async function runChapter(
   narrator: DemoNarrator,
-  { args, meanwhile, after }: Chapter,
+  { args, meanwhile, after, failsWith }: Chapter,
 ): Promise<CommandResult> {
   narrator.print(`$ ${commandLine(args)}`);
   const ended = new AbortController();
@@ -161,7 +191,8 @@ async function runChapter(
   ]);
   if (result.text !== '') narrator.print(indentLines(result.text));
   if (result.code === EXIT.done) await after?.();
-  return result;
+  if (failsWith === undefined) return result;
+  return { ...result, code: failsWith.test(JSON.stringify(result)) ? EXIT.done : result.code || EXIT.failed };
 }
 
 export const indentLines = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');

@@ -68,10 +68,11 @@ export async function lightChapters(demo: LightDemo): Promise<readonly Chapter[]
     },
     {
       title:
-        '4/4 Roll to an image that cannot be pulled: the roll gets stuck, and the old version keeps serving',
+        '4/4 Roll to a version that is healthy but answers with 500: the traffic moves back, and the roll waits for you',
       name: 'stuck roll',
-      args: [...roll, 'registry.invalid/web:v3', '--give-up', '2s', '--on-failure', 'ask', '--detach'],
+      args: [...roll, 'web:errors', '--on-failure', 'ask', '--detach'],
       underLoad: true,
+      isBadRelease: true,
       after: () => explainStuckRoll(demo, operation),
     },
   ];

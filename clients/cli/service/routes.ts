@@ -10,6 +10,7 @@ import type {
 import { readZoneState } from '../../services/zone-state.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
 import { queryServiceDiscoveryState } from '../../zones/inspect.ts';
+import { routeWeights } from '../../../domain/discovery/layout.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>
   withTemporal(async ({ client, context }) => {
@@ -34,11 +35,7 @@ export function formatZoneRoutes(domain: string, state: DiscoveryState): string 
   const rows = Object.entries(services).map(([service, view]) => [
     service,
     reachedBy(service, view),
-    Object.entries({ ...view.hosts, ...view.unready })
-      .map(
-        ([number, address]) => `@${number} ${address}${view.unready?.[Number(number)] ? ' (unhealthy)' : ''}`,
-      )
-      .join(', ') || 'none',
+    instancesText(view) || 'none',
   ]);
   const list = (title: string, lines: readonly string[]) =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
@@ -66,6 +63,15 @@ export function formatZoneRoutes(domain: string, state: DiscoveryState): string 
       problems.map(({ key, reason }) => `${key}: ${reason}`),
     ),
   ].join('\n');
+}
+
+function instancesText(view: ServiceRoute): string {
+  const weights = routeWeights(view);
+  const note = (number: number): string =>
+    view.unready?.[number] ? ' (unhealthy)' : weights.has(number) ? '' : ' (standby)';
+  return Object.entries({ ...view.hosts, ...view.unready })
+    .map(([number, address]) => `@${number} ${address}${note(Number(number))}`)
+    .join(', ');
 }
 
 const reachedBy = (service: string, { scheme, names, hostPort, signIn }: ServiceRoute): string =>

@@ -15,6 +15,7 @@ import type { ServiceSpec } from '../spec/service.ts';
 import type { DockerPodSettings } from './docker-settings.ts';
 import { systemdServicePauseContainer, unitPort } from './unit.ts';
 import { containerArgs, variableReferenceNotes } from '../spec/values.ts';
+import type { ProxySettings } from '../../discovery/values.ts';
 
 /** `/definitions/<service>` in the discovery etcd: how a service is routed, apart from its instances. */
 export interface ServiceDefinition {
@@ -27,6 +28,7 @@ export interface ServiceDefinition {
   readonly publicNames: readonly string[];
   /** If set, routers admit only signed-in users to the service. */
   readonly signIn?: true | undefined;
+  readonly proxy?: ProxySettings | undefined;
   readonly port: number;
   /** Ports by container name. */
   readonly containers?: Readonly<Record<string, number>> | undefined;
@@ -177,8 +179,10 @@ export function serviceDefinitionOf(
   const published = all.filter(({ scheme }) => scheme !== undefined);
   const workerPort = serviceHostPort(spec);
   const scheme = published[0]?.scheme ?? 'tcp';
+  const proxy = proxySettingsOf(spec, scheme);
   return {
-    scheme,
+    scheme: scheme === 'grpc' ? 'http' : scheme,
+    ...(Object.keys(proxy).length === 0 ? {} : { proxy }),
     ...(scheme === 'tcp' && published.length > 0 ? { hostPort: port } : {}),
     ...(workerPort === undefined ? {} : { workerPort }),
     publicNames: published.map(({ name }) => name),
@@ -189,6 +193,17 @@ export function serviceDefinitionOf(
     ...(credentials.some(({ coordination }) => coordination) ? { coordination: true } : {}),
     ...(spec.monitoring_endpoints.length === 0 ? {} : { metrics: spec.monitoring_endpoints }),
   };
+}
+
+function proxySettingsOf({ router = {} }: ServiceSpec, scheme: string): ProxySettings {
+  const all: ProxySettings = {
+    http2: scheme === 'grpc' || (router.http2 && scheme !== 'tcp') ? true : undefined,
+    connectSeconds: router.connect_timeout_seconds,
+    responseSeconds: router.response_timeout_seconds,
+    idleSeconds: router.idle_timeout_seconds,
+    headerKib: router.max_header_kib,
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
 /**

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { serviceSchema, type ServiceSpec } from '../spec/service.ts';
+import type { ZoneState } from './zone-state.ts';
 
 /** The attributes that every border supports, including those too old to report any. Never add to this list. */
 const BASE_ATTRIBUTES = new Set(
@@ -51,6 +52,10 @@ export function borderVersionDependentAttributes(): readonly string[] {
 }
 let later: readonly string[] | undefined;
 
+/** Whether an attribute needs every router of the zone, also those on worker nodes, to be of release 0.4.0 or later. */
+export const needsCurrentRouters = (path: string): boolean =>
+  /^router\.|^strategy\.(canary\.traffic_percent|error_threshold|keep_old_instances)$/.test(path);
+
 /** The values at an attribute path. A new attribute must have no default, or every service would seem to use it. */
 function givenAt(
   value: unknown,
@@ -79,9 +84,22 @@ export function assertBorderSupportsService(
 ): void {
   if (known === undefined) return;
   const expected = `no value: the border of ${zone} has an older image, which does not support this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
+  const grpc = givenAt(spec, ['public_endpoints', 'scheme'], service).filter(({ value }) => value === 'grpc');
   const issues = borderVersionDependentAttributes()
     .filter((path) => !known.includes(path))
     .flatMap((path) => givenAt(spec, path.split('.'), service))
+    .concat(known.includes('router.http2') ? [] : grpc)
     .map((one) => ({ ...one, expected }));
   if (issues.length > 0) throw new InvalidInput(`services in ${zone}`, issues);
 }
+
+/** The lines of a plan that say what rolls in a zone with an older border go without. */
+export const olderBorderNotes = ({
+  zone,
+  hasOlderBorder,
+}: Pick<ZoneState, 'zone' | 'hasOlderBorder'>): string[] =>
+  hasOlderBorder
+    ? [
+        `note: the border of ${zone} has an older image, so old instances stop before the soak. After "zonewright migrate ${zone}", they stand by for an immediate rollback, and failed requests stop a roll`,
+      ]
+    : [];

@@ -41,7 +41,7 @@ import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../spec/
 export const rollOptionsSchema = z.strictObject({
   /** How many new instances to start at a time: a number or a percentage. */
   batch: instanceCountSchema.optional(),
-  /** How long the new instances must keep serving after the old ones have stopped, before the commit point. */
+  /** How long the new instances must stay healthy with all traffic, before the commit point. */
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
   /** Leaves out the service's metric gate, for a zone that has no traffic yet. */
   skipGate: z.literal(true).optional(),
@@ -197,7 +197,7 @@ export function formatRollPlan(plan: RollPlan): string {
   const names = [service, ...definition.publicNames].join(', ');
   const reached =
     definition.scheme !== 'tcp'
-      ? `${definition.scheme.toUpperCase()} by name (${names})${definition.signIn ? ' for signed-in users' : ''}, port ${definition.port} of instances`
+      ? `${definition.scheme.toUpperCase()}${definition.proxy?.http2 ? '/2' : ''} by name (${names})${definition.signIn ? ' for signed-in users' : ''}, port ${definition.port} of instances`
       : definition.hostPort === undefined
         ? 'not published'
         : `TCP port ${definition.hostPort}`;

@@ -13,18 +13,29 @@ import {
 } from '../spec/strategy.ts';
 import type { Generation } from '../state/record.ts';
 
+/** A share of the traffic, and the number of new instances that serve it. */
+export interface CanaryStep {
+  readonly count: number;
+  /** Absent if every instance gets the same. */
+  readonly percent?: number;
+}
+
 /** How a rolling update proceeds. Optional features that were not requested are absent. */
 export interface RolloutSettings {
   /** The cumulative number of new instances after each batch. The last entry is the total. */
   readonly batches: readonly number[];
   /** New instances that serve alongside the old ones first, for `pauseSeconds` or until a user approves. */
-  readonly canary?: { readonly count: number; readonly pauseSeconds?: number };
+  readonly canary?: {
+    readonly count: number;
+    readonly pauseSeconds?: number;
+    readonly steps?: readonly CanaryStep[];
+  };
   readonly gate?: MetricGate;
   /** The order of starts and stops, if `surge` or `max_unavailable` is set. */
   readonly moves?: readonly SurgeStep[];
   /** An old instance is deregistered only if at least this many instances keep serving. */
   readonly least: number;
-  /** How long the new instances must stay healthy after the old ones have stopped, before the commit point. */
+  /** How long the new instances must stay healthy with all traffic, before the commit point. */
   readonly soakSeconds: number;
   /** If set, the roll is rolled back after a failed step, without asking the user. */
   readonly onFailure?: 'roll-back';
@@ -66,6 +77,7 @@ export function rolloutSettingsOf({
   assertUsableGateAddress(service, strategy.gate);
   const canary = old.length === 0 ? undefined : canaryOf(strategy, count);
   const room = surgeLimitsOf(strategy, count);
+  assertRoomForCanary(service, strategy, canary?.steps?.at(-1), count + room.surge - totalInstances(old));
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
     batches: cumulativeRollBatchSizes(service, count, options.batch ?? strategy.batch, canary?.count),
@@ -118,7 +130,25 @@ const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSettings['
   canary && {
     count: resolveInstanceCount(canary.instances, count),
     ...(canary.pause_seconds === undefined ? {} : { pauseSeconds: canary.pause_seconds }),
+    ...(canary.traffic_percent && {
+      steps: canary.traffic_percent.map((percent) => ({
+        percent,
+        count: Math.max(resolveInstanceCount(canary.instances, count), Math.ceil((count * percent) / 100)),
+      })),
+    }),
   };
+
+/** A share of the traffic is only safe while both versions have the instances to serve theirs. */
+function assertRoomForCanary(
+  service: string,
+  { surge }: ServiceStrategy,
+  last: CanaryStep | undefined,
+  room: number,
+): void {
+  if (surge === undefined || last === undefined || last.count <= room) return;
+  const expected = `room for ${last.count} new instances beside all old ones, which a canary with ${last.percent}% of the traffic needs`;
+  throw new InvalidInput(`the roll of "${service}"`, [{ path: 'strategy.surge', value: surge, expected }]);
+}
 
 /** Formats the settings as plan lines. */
 export function rolloutSettingsText({
@@ -129,13 +159,14 @@ export function rolloutSettingsText({
   onFailure,
 }: RolloutSettings): string[] {
   const pause = canary?.pauseSeconds === undefined ? 'until a user approves' : `for ${canary.pauseSeconds} s`;
+  const shares = canary?.steps?.map(({ percent, count }) => `${percent}% on ${count}`).join(', then ');
   const room = moves.map((move) =>
     'start' in move ? `scale new to ${move.start}` : `stop ${totalInstances(move.stop)} old`,
   );
   return [
     `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)} instances`,
     ...(room.length > 0 ? [`order      ${room.join(', ')}`] : []),
-    ...(canary ? [`canary     ${canary.count} alongside the old instances, ${pause}`] : []),
+    ...(canary ? [`canary     ${shares ?? canary.count} alongside the old instances, ${pause}`] : []),
     ...(gate ? [`gate       ${gate.query} ${formatMetricGateThreshold(gate)}`] : []),
     ...(gate?.auth ? [`           at ${gate.prometheus}, with secret ${gate.auth.secret}`] : []),
     ...(onFailure ? ['failure    rolls back without asking'] : []),

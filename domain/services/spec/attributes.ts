@@ -134,10 +134,13 @@ export const publicEndpoint = z.strictObject({
   port: port.meta({
     description: 'The container port to route to. With scheme "tcp", borders listen on the same port.',
   }),
-  scheme: z.enum(['http', 'https', 'tcp'], { error: '"http", "https" or "tcp"' }).optional().meta({
-    description:
-      'The protocol from the HAProxy router to the service. An "https" endpoint needs a server certificate in "service_credentials", and is published only in zones with HTTPS. Default: https.',
-  }),
+  scheme: z
+    .enum(['http', 'https', 'tcp', 'grpc'], { error: '"http", "https", "tcp" or "grpc"' })
+    .optional()
+    .meta({
+      description:
+        'The protocol from the HAProxy router to the service. An "https" endpoint needs a server certificate in "service_credentials", and is published only in zones with HTTPS. "grpc" is HTTP/2 without TLS; with TLS, use "https" and "router.http2". Default: https.',
+    }),
   enable_sso_proxy: z.boolean().optional().meta({
     description:
       'Admit only users who have signed in with the provider in "signIn" of the zone file. Default: false.',
@@ -161,6 +164,27 @@ export const healthCheckSpecSchema = z.strictObject({
     .meta({ description: 'Seconds after which a check fails. Default: 2.' }),
   failures: wholeNumber(1, 20).default(3).meta({
     description: 'Consecutive failed checks after which an instance gets no more traffic. Default: 3.',
+  }),
+});
+
+const seconds = (description: string) => wholeNumber(1, 43_200).optional().meta({ description });
+
+export const routerSchema = z.strictObject({
+  http2: z.boolean().optional().meta({
+    description: 'Speak HTTP/2 to the service instances. Default: only with scheme "grpc".',
+  }),
+  connect_timeout_seconds: seconds(
+    'Seconds to wait for a connection to an instance before trying another. Default: 1.',
+  ),
+  response_timeout_seconds: seconds(
+    'Seconds that an instance may stay silent before or during a response. Default: 3600.',
+  ),
+  idle_timeout_seconds: seconds(
+    'Seconds that a WebSocket, a TCP connection, a gRPC client or an upload may stay silent. Default: 3600, and 60 for an upload.',
+  ),
+  max_header_kib: wholeNumber(64, 256).optional().meta({
+    description:
+      "The size limit for the URL and headers of a request or response. The highest value among a zone's services applies to all. Default: 64.",
   }),
 });
 

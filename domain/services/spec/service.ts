@@ -6,7 +6,13 @@ import { z } from 'zod';
 import { DEFAULT_DRAIN_SECONDS } from '../../discovery/values.ts';
 import { schedulingGroupNameSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { ALL_WORKERS_GROUP } from '../plan/placement.ts';
-import { containerSchema, healthCheckSpecSchema, monitoringEndpoint, publicEndpoint } from './attributes.ts';
+import {
+  containerSchema,
+  healthCheckSpecSchema,
+  monitoringEndpoint,
+  publicEndpoint,
+  routerSchema,
+} from './attributes.ts';
 import { credentialSchema } from './credentials.ts';
 import { oauth2Client } from './oauth2.ts';
 import { serviceSecretSchema } from './secrets.ts';
@@ -71,6 +77,9 @@ export const serviceSchema = z.strictObject({
   public_endpoints: z.array(publicEndpoint).default([]).meta({
     description:
       'The public host names under which borders publish the service. All must have the same port and scheme. Default: not published.',
+  }),
+  router: routerSchema.optional().meta({
+    description: "The HAProxy routers' protocol, timeouts and limits for the service. Default: see each key.",
   }),
   containers: z.array(containerSchema).default([]).meta({
     description:

@@ -110,6 +110,18 @@ export const strategySchema = z.strictObject({
       instances: instanceCountSchema.default(1).meta({
         description: 'The number of canary instances, or a percentage that is rounded up. Default: 1.',
       }),
+      traffic_percent: z
+        .array(wholeNumber(1, 99))
+        .min(1)
+        .max(10)
+        .refine((steps) => steps.every((one, at) => one > (steps[at - 1] ?? 0)), {
+          error: 'rising percentages, e.g. [5, 25, 50]',
+        })
+        .optional()
+        .meta({
+          description:
+            "The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same.",
+        }),
       pause_seconds: wholeNumber(1, DAY_SECONDS).optional().meta({
         description:
           'Seconds that the canary serves before the roll continues. Default: until a user approves.',
@@ -126,7 +138,20 @@ export const strategySchema = z.strictObject({
   }),
   soak_seconds: wholeNumber(0, DAY_SECONDS).optional().meta({
     description:
-      'Seconds that the new service instances must stay healthy after the old ones have stopped, before the roll is committed. Default: 10.',
+      'Seconds that the new service instances must stay healthy with all traffic, before the roll is committed. Default: 10.',
+  }),
+  error_threshold: z
+    .union([z.number().min(0).max(100), z.literal('off')], {
+      error: 'percentage points from 0 to 100, or "off"',
+    })
+    .optional()
+    .meta({
+      description:
+        'A roll fails if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the check. Default: 2.',
+    }),
+  keep_old_instances: z.boolean().optional().meta({
+    description:
+      'Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true.',
   }),
   on_failure: z.enum(['ask', 'roll-back']).optional().meta({
     description:

@@ -68,6 +68,13 @@ const CHANGES: readonly Change[] = [
       'services.answer',
     ],
   },
+  {
+    release: '0.4.0',
+    added: [
+      ...activityNamesForResourceKinds('service-traffic'),
+      ...names('service.retire service.shift service.watch'),
+    ],
+  },
 ];
 
 /** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */

@@ -35,6 +35,14 @@ const ROLLING = [
   ...activityNamesForResourceKinds('service-placement service-growth'),
   'service.gate',
   'service.reached',
+  'service.instances',
+];
+/** Called only if the border says that it splits traffic. */
+const SHIFTING = [
+  ...activityNamesForResourceKinds('service-traffic'),
+  'service.retire',
+  'service.shift',
+  'service.watch',
 ];
 
 /**
@@ -63,7 +71,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready', 'router.reconnect'],
   },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
-  UpgradeZone: { optional: ['cluster.made'] },
+  UpgradeZone: { optional: ['cluster.made', 'service.instances'] },
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
   MaintainEtcd: { fenced: true, activities: ['etcd.usage', 'etcd.defragment', 'etcd.disarm'] },
@@ -76,8 +84,8 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   NodeRemove: { fenced: true, activities: REMOVING, optional: ['router.reconnect'] },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
-  RollingServiceUpdate: { fenced: true, activities: ROLLING },
-  ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'] },
+  RollingServiceUpdate: { fenced: true, activities: ROLLING, optional: SHIFTING },
+  ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'], optional: SHIFTING },
   // These calls go to the new zone, whose image the plan checks.
   RecoverZone: { optional: ['services.answer', 'services.routed', 'cluster.made'] },
   RestoreObjects: { fenced: true, activities: ['objects.plan', 'objects.restore'] },

@@ -1,0 +1,124 @@
+/** Turns HAProxy's counters into the numbers of requests that a roll's old and new instances got and failed. */
+import { instanceOfServer } from '../../domain/discovery/haproxy-servers.ts';
+import type { RequestCount, RollCounts, ServiceRoutes } from '../../domain/discovery/values.ts';
+import type { HaproxyServerState, HaproxyState } from './haproxy-process.ts';
+
+/** How much of the time before a roll its old instances are judged by. */
+const EARLIER_MS = 60_000;
+/** Requests count as hanging once they have waited this long for a response. */
+const HANGING_MS = 5_000;
+
+/** What one instance did between two readings of the counters. */
+interface Activity extends Pick<HaproxyServerState, 'answered' | 'errors' | 'slowestMs'> {
+  readonly service: string;
+  readonly number: number;
+  /** Requests that ended without a response. */
+  readonly lost: number;
+  /** Requests that are waiting for a response at the second reading. */
+  readonly waiting: number;
+}
+
+interface Reading {
+  readonly at: number;
+  readonly activities: readonly Activity[];
+}
+
+/** The requests of a group of instances. */
+class Tally {
+  #requests = 0;
+  #failed = 0;
+  #slowestMs = 0;
+  #recent: { readonly at: number; readonly waiting: number; readonly answered: number }[] = [];
+  mostWaiting = 0;
+
+  add({ at, activities }: Reading, isOwn: (activity: Activity) => boolean): void {
+    const own = activities.filter(isOwn);
+    const sum = (of: 'answered' | 'errors' | 'lost' | 'waiting'): number =>
+      own.reduce((all, one) => all + one[of], 0);
+    this.#requests += sum('answered') + sum('lost');
+    this.#failed += sum('errors') + sum('lost');
+    this.#slowestMs = Math.max(this.#slowestMs, ...own.map(({ slowestMs }) => slowestMs));
+    this.mostWaiting = Math.max(this.mostWaiting, sum('waiting'));
+    this.#recent.push({ at, waiting: sum('waiting'), answered: sum('answered') });
+    while (at - (this.#recent[1]?.at ?? at) >= HANGING_MS) this.#recent.shift();
+  }
+
+  /** @param usualWaiting how many requests may wait without counting as hanging, as long polls do */
+  count(usualWaiting = Infinity): RequestCount {
+    const hanging = Math.max(0, Math.floor(this.#backlog() - usualWaiting));
+    return { requests: Math.max(0, this.#requests) + hanging, failed: Math.max(0, this.#failed) + hanging };
+  }
+
+  /** The requests that kept waiting, less those that a busy service always has in progress (Little's law). */
+  #backlog(): number {
+    const spanMs = (this.#recent.at(-1)?.at ?? 0) - (this.#recent[0]?.at ?? 0);
+    if (spanMs < HANGING_MS) return 0;
+    const answered = this.#recent.reduce((sum, one) => sum + one.answered, 0);
+    return Math.min(...this.#recent.map(({ waiting }) => waiting)) - (answered / spanMs) * this.#slowestMs;
+  }
+}
+
+type Totals = Pick<Activity, 'answered' | 'errors' | 'lost'>;
+
+export class RequestCounter {
+  /** The totals at the last reading, by process and server. */
+  #totals: ReadonlyMap<string, Totals> = new Map();
+  #readings: readonly Reading[] = [];
+  #rolls = new Map<string, Record<keyof RollCounts, Tally>>();
+
+  /** Takes a reading. Returns the counts of all HTTP services that are being rolled. */
+  update(
+    state: HaproxyState,
+    services: ServiceRoutes,
+    at: number = performance.now(),
+  ): Record<string, RollCounts> {
+    const reading = { at, activities: this.#activitiesSinceLastReading(state) };
+    this.#readings = [...this.#readings.filter((one) => at - one.at < EARLIER_MS), reading];
+    const [known, counts] = [this.#rolls, {} as Record<string, RollCounts>];
+    this.#rolls = new Map();
+    for (const [service, { scheme, traffic }] of services) {
+      if (scheme === 'tcp' || traffic?.countAs === undefined) continue;
+      const isOld = (one: Activity): boolean => one.service === service && one.number < traffic.first;
+      const roll = known.get(traffic.countAs) ?? {
+        earlier: new Tally(),
+        old: new Tally(),
+        next: new Tally(),
+      };
+      const { earlier, old, next } = roll;
+      if (known.has(traffic.countAs)) {
+        old.add(reading, isOld);
+        next.add(reading, (one) => one.service === service && !isOld(one));
+      } else for (const one of this.#readings) earlier.add(one, isOld);
+      this.#rolls.set(traffic.countAs, roll);
+      const usualWaiting = 2 * Math.max(earlier.mostWaiting, old.mostWaiting);
+      counts[traffic.countAs] = {
+        earlier: earlier.count(),
+        old: old.count(),
+        next: next.count(usualWaiting),
+      };
+    }
+    return counts;
+  }
+
+  #activitiesSinceLastReading({ current, former }: HaproxyState): Activity[] {
+    const [before, totals] = [this.#totals, new Map<string, Totals>()];
+    this.#totals = totals;
+    return [current ?? [], former].flat().flatMap(({ pid, servers }) =>
+      [...servers].flatMap(([name, { sent, answered, errors, connections, slowestMs }]) => {
+        const last = before.get(`${pid} ${name}`) ?? { answered: 0, errors: 0, lost: 0 };
+        const unanswered = Math.max(0, sent - answered);
+        // A connection may carry a response that has begun, so the difference is only a lower bound.
+        const lost = Math.min(unanswered, Math.max(last.lost, unanswered - connections));
+        totals.set(`${pid} ${name}`, { answered, errors, lost });
+        const since = {
+          answered: answered - last.answered,
+          errors: errors - last.errors,
+          lost: lost - last.lost,
+        };
+        const waiting = unanswered - lost;
+        if (since.answered === 0 && since.lost === 0 && waiting === 0) return [];
+        return { ...instanceOfServer(name), ...since, waiting, slowestMs };
+      }),
+    );
+  }
+}

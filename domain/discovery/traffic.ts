@@ -1,0 +1,65 @@
+/** How a roll divides a service's traffic between its old and new instances. */
+import { z } from 'zod';
+
+export interface TrafficSplit {
+  /** The id of the roll. */
+  readonly operation: string;
+  /** Rises with each change, so that a delayed write cannot replace a later one. */
+  readonly sequence: number;
+  /** Instances from this number on are new. */
+  readonly first: number;
+  /** The new instances' share of the traffic. Absent if every instance gets the same. */
+  readonly percent?: number | undefined;
+  /** While this is set, routers report request counts under this id. A new id starts them from zero. */
+  readonly countAs?: string | undefined;
+  /** The split that a failed and kept roll has left. It still applies among the old instances. */
+  readonly before?: TrafficSplit | undefined;
+}
+
+export const trafficSplitSchema: z.ZodType<TrafficSplit> = z.object({
+  operation: z.string(),
+  sequence: z.number().int(),
+  first: z.number().int(),
+  percent: z.number().min(0).max(100).optional(),
+  countAs: z.string().optional(),
+  before: z.lazy(() => trafficSplitSchema).optional(),
+});
+
+/** In a service's description, says that the border and all routers support traffic splits. */
+export const SPLITS_TRAFFIC = 'traffic splits';
+
+/**
+ * The weight of each registered instance that gets traffic. The others are on standby. If one side has no registered
+ * instance, the other gets everything, whatever the split says.
+ */
+export function instanceWeights(
+  numbers: readonly number[],
+  split?: TrafficSplit,
+): ReadonlyMap<number, number> {
+  if (split === undefined) return new Map(numbers.map((number) => [number, 1]));
+  const { first, percent, before } = split;
+  const next = numbers.filter((number) => number >= first);
+  const old = [
+    ...instanceWeights(
+      numbers.filter((number) => number < first),
+      before,
+    ).keys(),
+  ];
+  if (percent === undefined || old.length === 0 || next.length === 0)
+    return instanceWeights([...old, ...next]);
+  if (percent === 0 || percent === 100) return instanceWeights(percent === 0 ? old : next);
+  const [ofOld, ofNext] = weightsInRatio((percent / next.length) * (old.length / (100 - percent)));
+  return new Map([...old, ...next].map((number) => [number, number < first ? ofOld : ofNext]));
+}
+
+/** HAProxy's limit. */
+const MAX_WEIGHT = 256;
+
+/** The smallest two weights whose quotient, second by first, is within 1% of `ratio`. */
+function weightsInRatio(ratio: number): readonly [number, number] {
+  const factor = Math.min(Math.max(ratio, 1 / ratio), MAX_WEIGHT);
+  let small = 1;
+  while (Math.abs(Math.round(small * factor) / (small * factor) - 1) > 0.01) small += 1;
+  const large = Math.round(small * factor);
+  return ratio < 1 ? [large, small] : [small, large];
+}

@@ -1,0 +1,47 @@
+/** Decides whether a roll's new instances fail clearly more requests than the old ones. */
+import type { RequestCount, RollCounts } from '../../discovery/values.ts';
+
+/** The default of `strategy.error_threshold`, in percentage points. */
+export const DEFAULT_ERROR_THRESHOLD = 2;
+
+/** Fewer failures are stray errors. The number is higher while more requests are to come, because of cold starts. */
+const MIN_FAILURES = { atEnd: 5, earlier: 10 };
+/** The margin for chance, in standard deviations. It is wide because a roll looks at the counts many times. */
+const Z = 3;
+
+const total = (counts: readonly RequestCount[]): RequestCount => ({
+  requests: counts.reduce((sum, one) => sum + one.requests, 0),
+  failed: counts.reduce((sum, one) => sum + one.failed, 0),
+});
+
+const rateOf = ({ requests, failed }: RequestCount): number => Math.min(1, failed / Math.max(1, requests));
+
+/** An end of the Wilson score interval: the lowest (-1) or highest (1) true failure rate that fits the count. */
+function bound(count: RequestCount, side: -1 | 1): number {
+  const [n, rate] = [count.requests, rateOf(count)];
+  return (n * rate + Z ** 2 / 2 + side * Z * Math.sqrt(n * rate * (1 - rate) + Z ** 2 / 4)) / (n + Z ** 2);
+}
+
+const text = (count: RequestCount): string =>
+  `${(100 * rateOf(count)).toFixed(1)}% (${count.failed} of ${count.requests})`;
+
+/**
+ * Returns a message with both rates if the new instances are worse by more than `threshold` percentage points.
+ *
+ * @param routers the counts of each router
+ */
+export function errorRateProblem(
+  routers: readonly RollCounts[],
+  threshold: number,
+  isAtEnd: boolean,
+): string | undefined {
+  const next = total(routers.map((one) => one.next));
+  const old = total(routers.flatMap((one) => [one.earlier, one.old]));
+  // With next to no requests to the old instances, only a version that fails most of its requests is refused.
+  const overall = Math.min(bound(old, 1), old.failed === 0 ? 0.5 : 1);
+  // An outage that began shortly before the roll hardly shows in the whole minute.
+  const lately = rateOf(total(routers.map((one) => one.old)));
+  if (next.failed < MIN_FAILURES[isAtEnd ? 'atEnd' : 'earlier']) return undefined;
+  if (bound(next, -1) <= Math.max(overall, lately) + threshold / 100) return undefined;
+  return `the new instances failed ${text(next)} of their requests with a 5xx status or no response, and the old ones ${text(old)}`;
+}

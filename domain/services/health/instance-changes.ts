@@ -1,0 +1,39 @@
+/** Decides whether instances stayed healthy between two looks at them, and whose fault it is if not. */
+import type { InstanceState } from '../state/instances.ts';
+
+/** Adds the command that shows an instance's logs to the first line of a message, which is the one that questions quote. */
+export function instanceFailureText(
+  { zone, service }: { readonly zone: string; readonly service: string },
+  { instance, restarts }: Pick<InstanceState, 'instance' | 'restarts'>,
+  because: string,
+): string {
+  const [first, ...rest] = because.split('\n');
+  const logs = `zonewright service logs ${zone} ${service} --instance ${instance}${restarts > 0 ? ' --previous' : ''}`;
+  return [`${service}@${instance} did not stay healthy: ${first}. Logs: "${logs}"`, ...rest].join('\n');
+}
+
+export interface InstanceChanges {
+  /** An instance that restarted or became unhealthy where it ran. */
+  readonly failed?: InstanceState & { readonly because: string };
+  /** True if an instance moved, or is missing or not routed. That is not the release's fault. */
+  readonly isDisturbed: boolean;
+}
+
+/** A pod that is evicted, or whose node reboots, comes back at another address. */
+export function compareInstances(
+  before: readonly InstanceState[],
+  now: readonly InstanceState[],
+): InstanceChanges {
+  const placeOf = ({ instance, node, address }: InstanceState): string => `${instance} ${node} ${address}`;
+  const earlier = new Map(before.map((one) => [placeOf(one), one]));
+  const failed = now.find((one) => {
+    const last = earlier.get(placeOf(one));
+    return last !== undefined && (one.restarts > last.restarts || (last.healthy && !one.healthy));
+  });
+  return {
+    ...(failed && { failed: { ...failed, because: failed.because ?? 'it restarted' } }),
+    isDisturbed:
+      now.length !== before.length ||
+      now.some((one) => !one.routed || !one.healthy || !earlier.get(placeOf(one))?.healthy),
+  };
+}

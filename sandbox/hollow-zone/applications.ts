@@ -1,0 +1,55 @@
+/**
+ * What a simulated pod does. It answers with the name of its image, and `/hold` never ends its response. The start of
+ * the image's tag selects other behaviour: `web:hanging-2` is a version whose requests hang.
+ */
+import { createServer, type RequestListener } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
+import type { Server } from 'node:net';
+
+/** The delay between binding a pod to the node and its containers becoming ready. */
+export const READY_MS = 500;
+
+export interface Application {
+  readonly startMs?: number;
+  /** How long after becoming ready it exits with code 1. With 0, it exits before it is ready. */
+  readonly exitsAfterMs?: number;
+  /** It passes and fails its health check by turns, each for this long. */
+  readonly flapsMs?: number;
+  /** The share of requests that it answers with 500. */
+  readonly errorRate?: number;
+  readonly hangs?: true;
+  /** It speaks HTTP/2, and echoes the messages of every gRPC method. */
+  readonly isGrpc?: true;
+}
+
+const APPLICATIONS: Readonly<Record<string, Application>> = {
+  'never-ready': { startMs: 2 ** 30 },
+  'crash-loop': { exitsAfterMs: 0 },
+  'late-crash': { exitsAfterMs: 8_000 },
+  flapping: { flapsMs: 3_000 },
+  errors: { errorRate: 1 },
+  hanging: { hangs: true },
+  flaky: { errorRate: 0.02 },
+  'slow-start': { startMs: 20_000 },
+  grpc: { isGrpc: true },
+};
+
+export const applicationOf = (image: string): Application =>
+  Object.entries(APPLICATIONS).find(([tag]) => image.includes(`:${tag}`))?.[1] ?? {};
+
+export function createApplicationServer(image: string): Server {
+  const { errorRate = 0, hangs, isGrpc } = applicationOf(image);
+  if (isGrpc)
+    return createHttp2Server((request, response) => {
+      response.writeHead(200, { 'content-type': 'application/grpc', image });
+      response.addTrailers({ 'grpc-status': '0' });
+      request.on('error', () => undefined).pipe(response);
+    });
+  const answer: RequestListener = ({ url }, response) => {
+    if (hangs) return;
+    response.statusCode = Math.random() < errorRate ? 500 : 200;
+    if (url === '/hold') response.write(`${image}\n`);
+    else response.end(`${image}\n`);
+  };
+  return createServer({ maxHeaderSize: 2 ** 20 }, answer);
+}

@@ -1,0 +1,260 @@
+/** A roll during which the release is watched, and the old instances stand by until the commit. */
+import { ActivityCancellationType, CancellationScope, sleep, TemporalFailure } from '@temporalio/workflow';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ReleaseWatch } from '../../activities/service/soak.ts';
+import { MAX_DURATION_MS } from '../../domain/durations.ts';
+import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import type { CanaryStep, SurgeStep } from '../../domain/services/plan/rollout-settings.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
+import type { Generation } from '../../domain/services/state/record.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { inParallel } from '../runtime/parallel.ts';
+import { pollingOptions } from '../runtime/retries.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import { askAboutCanary, canaryDeclined } from './canary.ts';
+import {
+  drainAndStopServiceInstances,
+  registeredCount,
+  statusOf,
+  withoutInstances,
+  type Found,
+} from './instances.ts';
+import { metricGateText, waitForMetricGate } from './metric-gate.ts';
+import type { ServicesRecorder } from './record.ts';
+import { soakOnBorder } from './soak.ts';
+import { addInstancesStep, deregistrationSteps, stepsForNewServiceGeneration } from './steps.ts';
+import { RollTraffic } from './traffic.ts';
+import { serviceWaitOptions, waitUntilInstancesDrained, waitUntilInstancesRegistered } from './waits.ts';
+
+/** Most steps end sooner than this, and then need no watch of their own. */
+const QUICK_MS = 1_000;
+
+export class GuardedRoll {
+  /** The old instances that keep running until the commit. */
+  readonly standby: readonly Generation[];
+  readonly #operation: Operation;
+  readonly #plan: RollPlan;
+  readonly #traffic: RollTraffic;
+  readonly #moves: readonly SurgeStep[];
+  readonly #hasKubernetesService: boolean;
+  readonly #cut: string[] = [];
+  #generations: Found;
+  /** How many new instances have become healthy. */
+  #started = 0;
+
+  constructor(operation: Operation, plan: RollPlan, found: ServiceDescription) {
+    const { old, next, spec, definition } = plan;
+    const moves = plan.moves ?? [{ start: next.count }, ...(old.length === 0 ? [] : [{ stop: old }])];
+    const last = moves.at(-1);
+    this.standby = last && 'stop' in last && spec.strategy?.keep_old_instances !== false ? last.stop : [];
+    this.#moves = this.standby.length === 0 ? moves : moves.slice(0, -1);
+    this.#operation = operation;
+    this.#plan = plan;
+    this.#traffic = new RollTraffic(operation, plan);
+    this.#generations = found.generations;
+    this.#hasKubernetesService = found.hasKubernetesService === true || definition.workerPort !== undefined;
+  }
+
+  /** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
+  async run(recorder: ServicesRecorder): Promise<readonly string[]> {
+    try {
+      for (const [at, one] of this.#moves.entries()) {
+        const move = this.#plan.moves && at + 1;
+        const moved = 'start' in one ? this.#start(one.start, move) : this.#stop(one.stop, move);
+        await (at === 0 ? inParallel(moved, recorder.beginRoll(this.#plan)) : moved);
+      }
+      await this.#takeOver();
+      const { soakSeconds } = this.#plan;
+      if (soakSeconds > 0)
+        await this.#operation.asStep(`watch ${this.#text()}`, () => this.#soak(soakSeconds));
+      await this.#checkMetricGate();
+      await this.#drainStandby();
+      if (this.#operation.status.paused) await this.#watching('pause', () => this.#operation.waitIfPaused());
+      return this.#cut;
+    } catch (error) {
+      if (error instanceof TemporalFailure) await this.#traffic.goBack();
+      throw error;
+    }
+  }
+
+  async #start(to: number, move: number | undefined): Promise<void> {
+    const [operation, plan, from] = [this.#operation, this.#plan, this.#started];
+    const { service, next, canary } = plan;
+    const more = { ...next, first: next.first + from, count: to - from };
+    const text = formatServiceInstanceRange(service, more);
+    const trials: readonly CanaryStep[] = canary?.steps ?? (canary ? [canary] : []);
+    const counts = new Set([...plan.batches, ...trials.map(({ count }) => count), to]);
+    await operation.asStep(`start ${text}`, async () => {
+      // Count only old instances: new ones may become unhealthy, and a rollback removes them.
+      const kept = registeredCount(
+        this.#generations.filter(({ generation }) => generation !== next.generation),
+      );
+      if (from === 0) await this.#traffic.prepare(stepsForNewServiceGeneration(plan, kept));
+      else await applyPlan(operation, [addInstancesStep(plan, more, kept, move)]);
+      for (const count of [...counts].filter((one) => one > from && one <= to).toSorted((a, b) => a - b)) {
+        await this.#grow(count);
+        for (const trial of trials) if (trial.count === count) await this.#tryCanary(trial);
+      }
+    });
+    if (to === next.count && this.standby.length > 0) return;
+    const { generations } = await operation.asStep(`announce ${text}`, () =>
+      waitUntilInstancesRegistered(operation, plan, { service, ...next, count: to }, to),
+    );
+    this.#generations = generations;
+  }
+
+  async #grow(count: number): Promise<void> {
+    const { service, next, shape } = this.#plan;
+    const what = `${this.#text(count)} to run and be healthy`;
+    const batch = { service, generation: next.generation, first: next.first, count, health: shape.health };
+    const options = { ...serviceWaitOptions(this.#plan, what), summary: `starting ${this.#text(count)}` };
+    await this.#watching(what, () => this.#operation.waitOrThrow['service.grow'](batch, options), 0);
+    this.#started = count;
+  }
+
+  /** Stops old instances before the commit, to make room or because they must not linger. */
+  async #stop(going: readonly Generation[], move: number | undefined): Promise<void> {
+    const [plan, found] = [this.#plan, this.#generations];
+    if (this.#started > 0) await this.#soak(0);
+    // From here on, the old instances could not serve the share that the canary has left them.
+    if (plan.canary?.steps && this.#traffic.areOldComplete) await this.#shift(undefined);
+    this.#traffic.areOldComplete = false;
+    this.#generations = withoutInstances(found, going);
+    const keep = Math.min(plan.least, registeredCount(this.#generations));
+    const retirement = { going, keep, drainSeconds: plan.drainSeconds, found, move };
+    this.#cut.push(...(await drainAndStopServiceInstances(this.#operation, plan, retirement)));
+  }
+
+  #tryCanary(trial: CanaryStep): Promise<void> {
+    const [operation, plan] = [this.#operation, this.#plan];
+    const step = `try ${this.#text()}${trial.percent === undefined ? '' : ` with ${trial.percent}% of the traffic`}`;
+    const pause = async (): Promise<boolean> => {
+      const seconds = plan.canary?.pauseSeconds;
+      if (seconds === undefined)
+        return this.#alongside(
+          () => askAboutCanary(operation, plan, trial),
+          () => this.#watchWithoutEnd(trial.count),
+        );
+      const { length } = operation.status.decisions;
+      const ask = async (soak: Promise<void>): Promise<boolean> => {
+        const continues = await askAboutCanary(operation, plan, trial);
+        // Unless the user has cut the pause short, it lasts until the canary has been healthy for all of it.
+        if (operation.status.decisions.length === length) await soak;
+        return continues;
+      };
+      return this.#alongside(ask, () => soakOnBorder(operation, plan, this.#watchOf(trial.count), seconds));
+    };
+    return operation.asStep(step, async () => {
+      await this.#shift(trial.percent);
+      if (!(await this.#orGoBack(step, pause))) throw canaryDeclined(plan, trial.count);
+      await this.#checkMetricGate();
+    });
+  }
+
+  async #takeOver(): Promise<void> {
+    if (this.standby.length === 0) return;
+    await this.#operation.asStep(`announce ${this.#text()}`, async () => {
+      await this.#shift(100);
+      if (!this.#hasKubernetesService) return;
+      await this.#traffic.deregister(
+        deregistrationSteps(this.#plan, statusOf(this.standby, this.#generations), 1),
+      );
+    });
+  }
+
+  #shift(percent: number | undefined): Promise<void> {
+    return this.#watching(`move traffic to ${this.#text()}`, () =>
+      this.#traffic.shift(percent, this.#started),
+    );
+  }
+
+  #soak(seconds: number): Promise<void> {
+    return this.#orGoBack(`watch ${this.#text()}`, () =>
+      soakOnBorder(this.#operation, this.#plan, this.#watchOf(this.#started), seconds),
+    );
+  }
+
+  async #checkMetricGate(): Promise<void> {
+    const { gate } = this.#plan;
+    if (gate)
+      await this.#watching(metricGateText(gate), () => waitForMetricGate(this.#operation, this.#plan, gate));
+  }
+
+  async #drainStandby(): Promise<void> {
+    if (this.standby.length === 0) return;
+    const [operation, plan] = [this.#operation, this.#plan];
+    const step = `withdraw and drain ${this.standby.map((one) => formatServiceInstanceRange(plan.service, one)).join(', ')}`;
+    const drain = (): Promise<readonly string[]> => {
+      const seconds = Math.max(
+        0,
+        plan.drainSeconds - Math.floor((Date.now() - this.#traffic.shiftedAt) / 1_000),
+      );
+      return waitUntilInstancesDrained(operation, plan, this.standby, seconds, operation.waitOrThrow);
+    };
+    this.#cut.push(...(await operation.asStep(step, () => this.#watching(step, drain))));
+  }
+
+  /** Runs `body`. If it fails, the traffic returns to the old instances before the user is asked. */
+  #orGoBack<T>(step: string, body: () => Promise<T>): Promise<T> {
+    return this.#operation.askOnFailure(step, async () => {
+      try {
+        await this.#traffic.resume(this.#started);
+        return await body();
+      } catch (error) {
+        if (error instanceof TemporalFailure) await this.#traffic.goBack();
+        throw error;
+      }
+    });
+  }
+
+  /** Like `#orGoBack`, and also fails if the requests or the first `count` new instances show the release to be bad. */
+  #watching<T>(step: string, body: () => Promise<T>, count = this.#started): Promise<T> {
+    return this.#orGoBack(step, () => this.#alongside(body, () => this.#watchWithoutEnd(count)));
+  }
+
+  /** Runs `body`, unless `watch` fails first. Neither runs afterwards. */
+  async #alongside<T>(body: (watched: Promise<void>) => Promise<T>, watch: () => Promise<void>): Promise<T> {
+    const scope = new CancellationScope();
+    const watched = scope.run(watch);
+    const result = scope.run(() => body(watched));
+    try {
+      return await Promise.race([result, watched.then(() => result)]);
+    } catch (error) {
+      scope.cancel();
+      // A mutation can take seconds to notice its cancellation, and the way back does not wait for that.
+      if (error instanceof TemporalFailure) await this.#traffic.goBack();
+      throw error;
+    } finally {
+      scope.cancel();
+      await Promise.allSettled([result, watched]);
+    }
+  }
+
+  async #watchWithoutEnd(count: number): Promise<void> {
+    const watch = this.#watchOf(count);
+    if (count === 0 && watch.errors === undefined) return;
+    const summary = `watching the new version of ${watch.service}`;
+    await sleep(QUICK_MS, { summary });
+    const options = {
+      ...pollingOptions(MAX_DURATION_MS),
+      summary,
+      cancellationType: ActivityCancellationType.TRY_CANCEL,
+    };
+    await scheduleReadOnlyActivity['service.watch'](watch, options, watch.zone);
+  }
+
+  #watchOf(count: number): ReleaseWatch {
+    const {
+      zone,
+      service,
+      next: { generation, first },
+      shape: { health },
+    } = this.#plan;
+    return { zone, service, generation, first, count, health, ...this.#traffic.guard };
+  }
+
+  #text(count = this.#started): string {
+    return formatServiceInstanceRange(this.#plan.service, { ...this.#plan.next, count });
+  }
+}

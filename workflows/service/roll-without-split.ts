@@ -1,0 +1,149 @@
+/** The roll of a zone whose routers predate 0.4.0. The old instances stop before the soak, and no requests are counted. */
+import { patched } from '@temporalio/workflow';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
+import type { SurgeStep } from '../../domain/services/plan/rollout-settings.ts';
+import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { inParallel } from '../runtime/parallel.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import type { ServicesRecorder } from './record.ts';
+import { stepsForNewServiceGeneration, addInstancesStep } from './steps.ts';
+import { waitUntilInstancesRegistered, serviceWaitOptions } from './waits.ts';
+import { askAboutCanary, canaryDeclined } from './canary.ts';
+import {
+  drainAndStopServiceInstances,
+  registeredCount,
+  startServiceInstancesInBatches,
+  withoutInstances,
+  type Found,
+} from './instances.ts';
+import { metricGateText, waitForMetricGate } from './metric-gate.ts';
+import { InstanceHistory, soakByPolling, STRICT_SOAK } from './soak.ts';
+
+/** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
+export async function rollWithoutSplit(
+  operation: Operation,
+  plan: RollPlan,
+  found: ServiceDescription,
+  recorder: ServicesRecorder,
+): Promise<readonly string[]> {
+  const routers = await replace(operation, plan, found, recorder);
+  await soak(operation, plan);
+  await checkMetricGate(operation, plan);
+  return routers;
+}
+
+/** Starts all new instances, then stops the old ones. If there is no room for both, alternates starting and stopping. */
+async function replace(
+  operation: Operation,
+  plan: RollPlan,
+  found: ServiceDescription,
+  recorder: ServicesRecorder,
+): Promise<readonly string[]> {
+  const { old, next, least, drainSeconds } = plan;
+  const atOnce = [{ start: next.count }, ...(old.length === 0 ? [] : [{ stop: old }])];
+  const moves: readonly SurgeStep[] = plan.moves ?? atOnce;
+  const cut: string[] = [];
+  let { generations } = found;
+  let from = 0;
+  const runMove = async (one: SurgeStep, at: number) => {
+    const move = plan.moves && at + 1;
+    if ('start' in one) {
+      generations = await start(operation, plan, generations, { from, to: one.start, move });
+      from = one.start;
+      return;
+    }
+    const staying = withoutInstances(generations, one.stop);
+    // If old instances are stopped in several stages, do not wait for unhealthy ones to register.
+    const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
+    const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
+    cut.push(...(await drainAndStopServiceInstances(operation, plan, retirement)));
+    generations = staying;
+  };
+  const [first, ...others] = moves;
+  await inParallel(first ? runMove(first, 0) : Promise.resolve(), recorder.beginRoll(plan));
+  for (const [at, one] of others.entries()) await runMove(one, at + 1);
+  return cut;
+}
+
+interface StartMove {
+  /** The number of new instances before (`from`) and after (`to`) this stage of the roll. */
+  readonly from: number;
+  readonly to: number;
+  /** The 1-based number of this stage, if the roll alternates between starting and stopping instances. */
+  readonly move: number | undefined;
+}
+
+async function start(
+  operation: Operation,
+  plan: RollPlan,
+  found: Found,
+  { from, to, move }: StartMove,
+): Promise<Found> {
+  const { service, next, shape } = plan;
+  const more = { ...next, first: next.first + from, count: to - from };
+  const text = formatServiceInstanceRange(service, more);
+  await operation.asStep(`start ${text}`, async () => {
+    // Count only old instances: new ones may become unhealthy, and a rollback removes them.
+    const kept = registeredCount(found.filter(({ generation }) => generation !== next.generation));
+    const steps =
+      from === 0 ? stepsForNewServiceGeneration(plan, kept) : [addInstancesStep(plan, more, kept, move)];
+    await applyPlan(operation, steps);
+    const batches = [...plan.batches.filter((count) => count > from && count < to), to];
+    const prove = (count: number) => tryCanary(operation, plan, count);
+    await startServiceInstancesInBatches(operation, plan, next, { batches, health: shape.health, prove });
+  });
+  const { generations } = await operation.asStep(`announce ${text}`, () =>
+    waitUntilInstancesRegistered(operation, plan, { service, ...next, count: to }, to),
+  );
+  return generations;
+}
+
+/** Checks that the new instances stay healthy for the soak time. A rollback is still possible meanwhile. */
+async function soak(operation: Operation, plan: RollPlan): Promise<void> {
+  const { service, next, shape, soakSeconds } = plan;
+  if (soakSeconds === 0) return;
+  if (patched(STRICT_SOAK)) return soakByPolling(operation, plan, next, shape.health, soakSeconds);
+  const text = formatServiceInstanceRange(service, next);
+  const until = new Date(Date.now() + soakSeconds * 1_000).toISOString();
+  const instances = { service, ...next, until, health: shape.health };
+  await operation.asStep(`watch ${text}`, () =>
+    operation.waitFor['service.steady'](instances, {
+      ...serviceWaitOptions(plan, `${text} to stay healthy until ${formatTime(until)}`, soakSeconds * 1_000),
+      summary: `watching ${text} until ${formatTime(until)}`,
+    }),
+  );
+}
+
+/**
+ * If `count` is the canary's size, lets the canary instances serve next to the old ones until the user decides whether to
+ * continue or the canary pause ends. Otherwise does nothing.
+ */
+async function tryCanary(operation: Operation, plan: RollPlan, count: number): Promise<void> {
+  const { service, next, canary } = plan;
+  if (canary?.count !== count) return;
+  const first = { service, ...next, count };
+  const text = formatServiceInstanceRange(service, first);
+  await operation.asStep(`try ${text}`, async () => {
+    await waitUntilInstancesRegistered(operation, plan, first, count);
+    const history = patched(STRICT_SOAK) ? new InstanceHistory(plan, first) : undefined;
+    const look = () => operation.askOnFailure(`watch ${text}`, async () => history?.look());
+    if (history) await look();
+    if (!(await askAboutCanary(operation, plan, { count }))) throw canaryDeclined(plan, count);
+    if (history) await look();
+    await checkMetricGate(operation, plan);
+  });
+}
+
+async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<void> {
+  const { gate } = plan;
+  if (gate === undefined) return;
+  await operation.waitIfPaused();
+  await operation.askOnFailure(
+    metricGateText(gate),
+    () => waitForMetricGate(operation, plan, gate),
+    'MachineFailed',
+  );
+}

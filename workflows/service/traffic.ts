@@ -1,0 +1,129 @@
+/** A roll's hold on the traffic of its service: moving it to the new instances, and back. */
+import { TemporalFailure } from '@temporalio/workflow';
+import type { ReleaseWatch } from '../../activities/service/soak.ts';
+import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
+import type { PlannedStep } from '../../domain/plan.ts';
+import { DEFAULT_ERROR_THRESHOLD } from '../../domain/services/health/error-rates.ts';
+import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import { runUndos } from '../runtime/undo.ts';
+import { serviceWaitOptions } from './waits.ts';
+import { UNDO_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+
+/** If a router does not confirm the way back in this time, the user is asked all the same. */
+const GO_BACK_MS = 60_000;
+
+export class RollTraffic {
+  readonly #operation: Operation;
+  readonly #plan: RollPlan;
+  #sequence = 0;
+  #attempt = 1;
+  /** The share that the new instances have reached. */
+  #percent: number | undefined;
+  #state: 'no split' | 'forward' | 'back' = 'no split';
+  #deregistrations: readonly PlannedStep[] = [];
+  /** False once old instances have been stopped. The others might not bear all traffic, so they then share it. */
+  areOldComplete = true;
+  /** When every router had applied the last shift. */
+  shiftedAt = 0;
+
+  constructor(operation: Operation, plan: RollPlan) {
+    this.#operation = operation;
+    this.#plan = plan;
+    this.#percent = plan.canary?.steps && 0;
+  }
+
+  /** The request counts that guard the roll, if any. */
+  get guard(): Pick<ReleaseWatch, 'errors'> {
+    const { service, old, definition, spec } = this.#plan;
+    const threshold = spec.strategy?.error_threshold ?? DEFAULT_ERROR_THRESHOLD;
+    if (threshold === 'off' || definition.scheme === 'tcp' || old.length === 0) return {};
+    return { errors: { threshold, countAs: `${this.#operation.id} ${service} ${this.#attempt}` } };
+  }
+
+  /** Creates the split together with `steps`. A new service needs none. */
+  async prepare(steps: readonly PlannedStep[]): Promise<void> {
+    const { zone, service, old, next } = this.#plan;
+    const [percent, { errors }] = [this.#percent, this.guard];
+    const split: PlannedStep = {
+      step: `services/${service}/traffic`,
+      kind: 'service-traffic',
+      name: `${zone}-${service}`,
+      summary: `preparing the routers for the roll of ${service}`,
+      plan: {
+        service,
+        first: next.first,
+        ...(percent === undefined ? {} : { percent }),
+        ...(errors && { countAs: errors.countAs }),
+      },
+      undoneLast: true,
+    };
+    await applyPlan(this.#operation, old.length === 0 ? steps : [...steps, split]);
+    if (old.length > 0) this.#state = 'forward';
+  }
+
+  /**
+   * Gives a share of the traffic to the first `count` new instances, once they are registered.
+   *
+   * @param percent `undefined` gives every instance the same
+   */
+  async shift(percent: number | undefined, count: number): Promise<void> {
+    const { service, next } = this.#plan;
+    const onto = { ...next, count };
+    const what = `every HAProxy router to send ${percent === undefined ? '' : `${percent}% of the `}traffic to ${formatServiceInstanceRange(service, onto)}`;
+    const split = { ...this.#nextSplit(percent), countAs: this.guard.errors?.countAs };
+    [this.#percent, this.#state] = [percent, 'forward'];
+    await this.#operation.waitOrThrow['service.shift'](
+      { service, split, onto },
+      serviceWaitOptions(this.#plan, what),
+    );
+    this.shiftedAt = Date.now();
+  }
+
+  /** Takes old instances out of Kubernetes Services, which know no split. */
+  async deregister(steps: readonly PlannedStep[]): Promise<void> {
+    this.#deregistrations = steps;
+    await applyPlan(this.#operation, steps);
+  }
+
+  /** Returns the traffic to the old instances, despite a pause or an abort. A failure only shows in the progress. */
+  async goBack(): Promise<void> {
+    if (this.#state !== 'forward') return;
+    this.#state = 'back';
+    const [operation, { zone, service }] = [this.#operation, this.#plan];
+    const split = this.#nextSplit(this.areOldComplete ? 0 : undefined);
+    const step = `return traffic to the old instances of ${service}${this.areOldComplete ? '' : ' that still run'}`;
+    const deregistered = operation.undos.entries.filter(({ input }) =>
+      this.#deregistrations.some((one) => one.step === input.owner.step),
+    );
+    try {
+      await operation.asStep(step, async () => {
+        await runUndos(deregistered, operation, {
+          ...UNDO_ACTIVITY_OPTIONS,
+          scheduleToCloseTimeout: GO_BACK_MS,
+        });
+        await operation.mutateNonCancellable['service.shift']({ service, split }, step, {
+          zone,
+          giveUpMs: GO_BACK_MS,
+        });
+      });
+    } catch (error) {
+      if (!(error instanceof TemporalFailure)) throw error;
+    }
+  }
+
+  /** Before a retry, gives the first `count` new instances their share again, and counts their requests afresh. */
+  async resume(count: number): Promise<void> {
+    if (this.#state !== 'back') return;
+    this.#attempt += 1;
+    await this.shift(this.#percent, count);
+    await this.deregister(this.#deregistrations);
+  }
+
+  #nextSplit(percent: number | undefined): TrafficSplit {
+    this.#sequence += 1;
+    return { operation: this.#operation.id, sequence: this.#sequence, first: this.#plan.next.first, percent };
+  }
+}
