@@ -1,5 +1,4 @@
 /** Rolls services in a zone without machines, in a separate network namespace, and sends the measurements to the parent. */
-import { parse } from '../../domain/input/parse.ts';
 import { READY_MS } from '../../sandbox/hollow-zone/applications.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
