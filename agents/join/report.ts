@@ -16,7 +16,7 @@ const MAX_LOG_LINES = 200;
 export class JoinReport {
   readonly #bootId: string;
   readonly #files: MachineFiles | undefined;
-  #lines: readonly string[];
+  #lines: readonly string[] = [];
   readonly #history: { phase: JoinPhase; at: string }[] = [];
   #store: MachineStore | undefined;
   #detail: string | undefined;
@@ -27,7 +27,11 @@ export class JoinReport {
   constructor(bootId: string, files?: MachineFiles) {
     this.#bootId = bootId;
     this.#files = files;
-    this.#lines = files?.read(LOG_PATH)?.split('\n').filter(Boolean) ?? [];
+    try {
+      this.#lines = files?.read(LOG_PATH)?.split('\n').filter(Boolean) ?? [];
+    } catch (error) {
+      console.error('cannot read the earlier join log:', describeError(error));
+    }
   }
 
   /** Starts sending reports to the zone store. */

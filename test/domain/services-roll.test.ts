@@ -24,6 +24,7 @@ import {
 } from '../../domain/services/plan/roll.ts';
 import { someWorkers } from './workers.ts';
 import { servicesSchema, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const services = (more: object = {}, image = 'web:2') =>
   parse(
@@ -288,37 +289,41 @@ test('one_per_node limits the instances to the number of nodes and sets pod anti
   assert.equal(planRoll(request()).object.spec.template.spec.affinity.podAntiAffinity, undefined);
 });
 
-test("an empty writable volume is given to the container's user; one with data or an owner is unchanged", (t) => {
-  const volumes = { '/usr/lib': '/lib', '/srv/data': '/data:rw' };
-  const given = (user: number) => {
-    const file = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes, user }] });
-    const { initContainers = [] } = statefulSet({
-      service: 'web',
-      generation: 1,
-      version: 'v',
-      first: 1,
-      shape: servicePodSettingsOf(file['web']!),
-    }).spec.template.spec;
-    return initContainers;
-  };
-  const [chownContainer = assert.fail()] = given(999);
-  assert.deepEqual(chownContainer.volumeMounts, [{ name: 'path-0', mountPath: '/volumes/path-0' }]);
-  const folder = mkdtempSync(join(tmpdir(), 'zonewright-volumes-'));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const [shell = '', ...args] = chownContainer.args.map((arg) => arg.replaceAll('/volumes/path-0', folder));
-  const owner = () => {
-    const { status, stderr } = spawnSync(shell, args, { encoding: 'utf8' });
-    assert.deepEqual([status, stderr], [0, '']);
-    return statSync(folder).uid;
-  };
-  writeFileSync(join(folder, 'kept'), '');
-  assert.equal(owner(), 0);
-  rmSync(join(folder, 'kept'));
-  mkdirSync(join(folder, 'lost+found'));
-  assert.equal(owner(), 999);
-  chownSync(folder, 7, 7);
-  assert.equal(owner(), 7);
-});
+test(
+  "an empty writable volume is given to the container's user; one with data or an owner is unchanged",
+  AS_ROOT,
+  (t) => {
+    const volumes = { '/usr/lib': '/lib', '/srv/data': '/data:rw' };
+    const given = (user: number) => {
+      const file = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes, user }] });
+      const { initContainers = [] } = statefulSet({
+        service: 'web',
+        generation: 1,
+        version: 'v',
+        first: 1,
+        shape: servicePodSettingsOf(file['web']!),
+      }).spec.template.spec;
+      return initContainers;
+    };
+    const [chownContainer = assert.fail()] = given(999);
+    assert.deepEqual(chownContainer.volumeMounts, [{ name: 'path-0', mountPath: '/volumes/path-0' }]);
+    const folder = mkdtempSync(join(tmpdir(), 'zonewright-volumes-'));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const [shell = '', ...args] = chownContainer.args.map((arg) => arg.replaceAll('/volumes/path-0', folder));
+    const owner = () => {
+      const { status, stderr } = spawnSync(shell, args, { encoding: 'utf8' });
+      assert.deepEqual([status, stderr], [0, '']);
+      return statSync(folder).uid;
+    };
+    writeFileSync(join(folder, 'kept'), '');
+    assert.equal(owner(), 0);
+    rmSync(join(folder, 'kept'));
+    mkdirSync(join(folder, 'lost+found'));
+    assert.equal(owner(), 999);
+    chownSync(folder, 7, 7);
+    assert.equal(owner(), 7);
+  },
+);
 
 test('services give the same plan after a round trip through the zone store', () => {
   const volumes = { '/usr/bin/node': '/usr/bin/node', '/usr/lib': '/lib', '/srv': '/srv:rw' };

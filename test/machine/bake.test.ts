@@ -27,6 +27,7 @@ import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { writeAptArchive } from './apt-archive.ts';
 import { BUCKET, openMetadata, openTestStore, REGION, type StandIn, type TestStore } from './stand-ins.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const BUILDER_MACHINE_ID = '0123456789abcdef0123456789abcdef';
@@ -263,7 +264,7 @@ test('files are installed byte for byte, regardless of their names', async () =>
   assert.equal(readdirSync(join(root, 'opt/app')).length, names.length);
 });
 
-test('empty folders are created, and modes are as written', async () => {
+test('empty folders are created, and modes are as written', AS_ROOT, async () => {
   const files = `[{to: /var/lib/myapp, path: data, mode: "0640"}, {to: /opt/app, path: app}, {to: /var/tmp, path: data},
     {to: /etc/closed, path: app/run, mode: "0000"}]`;
   const empty = ['tmp', 'a/b', 'é', 'l'.repeat(100), 'l'.repeat(255)];

@@ -18,6 +18,7 @@ import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
 import { SERVICES, VARIABLE_PREFIXES } from '../../workers/compose/credentials.ts';
 import { WORKER_TASK_QUEUE_KINDS } from '../../workers/host.ts';
 import { skipWithout } from '../optional-tools.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const root = join(import.meta.dirname, '../..');
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
@@ -321,24 +322,28 @@ test('the code reads every variable that is set for a zonewright container', () 
   }
 });
 
-test('only the sandbox is privileged, its image has the required packages, and its UI points at its Temporal', async () => {
-  assert.deepEqual(
-    services.filter(([, { privileged }]) => privileged).map(([name]) => name),
-    ['sandbox'],
-  );
-  const stage = read('Dockerfile').split('AS sandbox')[1] ?? '';
-  const { source } = TOOLS['debian-packages'];
-  assert.ok(source.kind === 'apt');
-  for (const name of source.packages) assert.match(stage, new RegExp(`\\s${name}\\s`), name);
-  const { command = [], healthcheck } = compose.services['sandbox'] ?? service.parse({ image: '' });
-  const base = Number(command[command.indexOf('--base-port') + 1]);
-  const [temporal, ui] = await portsAfterBase();
-  assert.equal(
-    compose.services['sandbox-ui']?.environment['TEMPORAL_ADDRESS'],
-    `127.0.0.1:${base + temporal}`,
-  );
-  assert.match(healthcheck?.test.at(-1) ?? '', new RegExp(`127\\.0\\.0\\.1:${base + ui}'`));
-});
+test(
+  'only the sandbox is privileged, its image has the required packages, and its UI points at its Temporal',
+  AS_ROOT,
+  async () => {
+    assert.deepEqual(
+      services.filter(([, { privileged }]) => privileged).map(([name]) => name),
+      ['sandbox'],
+    );
+    const stage = read('Dockerfile').split('AS sandbox')[1] ?? '';
+    const { source } = TOOLS['debian-packages'];
+    assert.ok(source.kind === 'apt');
+    for (const name of source.packages) assert.match(stage, new RegExp(`\\s${name}\\s`), name);
+    const { command = [], healthcheck } = compose.services['sandbox'] ?? service.parse({ image: '' });
+    const base = Number(command[command.indexOf('--base-port') + 1]);
+    const [temporal, ui] = await portsAfterBase();
+    assert.equal(
+      compose.services['sandbox-ui']?.environment['TEMPORAL_ADDRESS'],
+      `127.0.0.1:${base + temporal}`,
+    );
+    assert.match(healthcheck?.test.at(-1) ?? '', new RegExp(`127\\.0\\.0\\.1:${base + ui}'`));
+  },
+);
 
 /** Returns the offsets of the Temporal and UI ports from a sandbox's base port. */
 async function portsAfterBase(): Promise<[number, number]> {

@@ -16,9 +16,9 @@ import {
 import type { TestFile } from './files.ts';
 import { readWithFixtures } from './inputs.ts';
 
-/** Unit tests that create namespaces. */
+/** Unit tests that create namespaces or listen on port 53. */
 const UNIT_TESTS_WITH_ROOT =
-  /^test\/agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)\.test\.ts$/;
+  /^test\/(agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)|slack\/(second-person|workflows))\.test\.ts$/;
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
   /^test\/(sandbox\/(kernel-limits|load|metadata)|services\/hollow|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;

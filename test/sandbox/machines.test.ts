@@ -25,6 +25,7 @@ import { listNetworkNamespaces } from '../../sandbox/network/destroy.ts';
 import { waitForConsoleText, runInMachine, openTestSandbox } from './machines-fixture.ts';
 import type { TestSandbox } from './machines-fixture.ts';
 import { MACHINES_TEST_ADDRESSES, OWNER_TEST_ADDRESSES, model, tcp, allTraffic } from './network-fixture.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const cloudConfig = (...commands: string[]): string =>
   `#cloud-config\nruncmd:\n${commands.map((each) => `  - ${JSON.stringify(['sh', '-c', each])}\n`).join('')}`;
@@ -32,7 +33,7 @@ const IMAGE = join(import.meta.dirname, '../../examples/images/zone');
 const echoToConsole = (text: string): string => `echo "${text}" >/dev/console`;
 const SERVE = 'systemd-run --unit=web busybox httpd -f -p 80 -h /srv';
 
-describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
+describe('machines', AS_ROOT, () => {
   let sandbox: TestSandbox;
   const network = model({
     securityGroups: [

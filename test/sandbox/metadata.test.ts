@@ -9,6 +9,7 @@ import { runHostCommand } from '../../sandbox/network/commands.ts';
 import type { ObservableNetwork } from '../../sandbox/network/model.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
 import { networkInterface, METADATA_TEST_ADDRESSES, model, settings } from './network-fixture.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const TOKEN = 'x-aws-ec2-metadata-token';
 const TTL = 'x-aws-ec2-metadata-token-ttl-seconds';
@@ -181,7 +182,7 @@ describe('IMDSv2', () => {
   });
 });
 
-describe('the metadata service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
+describe('the metadata service in a VPC', AS_ROOT, () => {
   let network: ObservableNetwork;
   let service: MetadataService;
   const nested = 'zw14-nested';

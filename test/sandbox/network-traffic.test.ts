@@ -24,13 +24,14 @@ import {
   succeeds,
   tcp,
 } from './network-fixture.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const HOST_NAMESPACE = '/proc/self/ns/net';
 const POD = '10.200.1.5';
 const ECHO = `require('http').createServer((q, r) => r.end(q.socket.remoteAddress))
   .listen(Number(process.argv[1]), process.argv[2], () => console.log('listening'))`;
 
-describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
+describe('sandbox network traffic', AS_ROOT, () => {
   let network: Network;
   const listeners: ChildProcess[] = [];
   const at = (name: string): string => network.machineNamespace(`eni-${name}`);

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { installPackages, missingPackages } from '../../toolchain/debian.ts';
 import type { BuildContext } from '../../toolchain/tool.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -46,7 +47,7 @@ test('installed packages are skipped, and missing ones are listed', async () => 
   assert.deepEqual(commands, []);
 });
 
-test('a failed installation is retried after apt-get update', async () => {
+test('a failed installation is retried after apt-get update', AS_ROOT, async () => {
   let failures = 1;
   const { context, asked: commands } = recorder(([verb]) => {
     if (verb === 'install' && failures-- > 0) throw new Error('Unable to locate package');
@@ -59,9 +60,15 @@ test('a failed installation is retried after apt-get update', async () => {
   );
 });
 
-test('concurrent installations are serialized, because apt does not wait for the lock on its package lists', async () => {
-  const { context, asked: commands, together } = recorder();
-  await Promise.all(['one', 'two', 'three'].map((name) => installPackages([`zonewright-${name}`], context)));
-  assert.equal(commands.length, 3);
-  assert.equal(together(), 1);
-});
+test(
+  'concurrent installations are serialized, because apt does not wait for the lock on its package lists',
+  AS_ROOT,
+  async () => {
+    const { context, asked: commands, together } = recorder();
+    await Promise.all(
+      ['one', 'two', 'three'].map((name) => installPackages([`zonewright-${name}`], context)),
+    );
+    assert.equal(commands.length, 3);
+    assert.equal(together(), 1);
+  },
+);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import {
@@ -280,7 +280,8 @@ describe('an official release', () => {
   });
 });
 
-test('a jar from Maven is refused if its checksum differs from the listed one', async () => {
+const withMaven = { skip: spawnSync('mvn', ['--version']).status !== 0 && 'needs Maven and Java' };
+test('a jar from Maven is refused if its checksum differs from the listed one', withMaven, async () => {
   const path = 'io/perfmark/perfmark-api/0.27.0/perfmark-api-0.27.0.jar';
   const listed = parseJarList(readJarList('temporal-test-server')).find((jar) => jar.path === path);
   const context = {

@@ -15,6 +15,7 @@ import { kubernetesTools } from '../../toolchain/kubernetes.ts';
 import type { PrebuiltPackage } from '../../toolchain/release.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { TOOL_SUPPLIERS, type Tool } from '../../toolchain/tool.ts';
+import { AS_ROOT } from '../as-root.ts';
 
 const folder = join(import.meta.dirname, '../../toolchain');
 const read = (...parts: string[]) => readFileSync(join(folder, ...parts), 'utf8');
@@ -131,12 +132,16 @@ test('status() lists every tool and obtains none', async () => {
   );
 });
 
-test('containerd has the version that machines run, and unbound runs with its own libraries', async () => {
-  const { containerd, unbound } = await obtainAllTools(['containerd', 'unbound']);
-  const { version } = TOOLS.containerd;
-  assert.ok((await runCommand(containerd, ['--version'])).includes(` ${version}`));
-  assert.match(await runCommand(unbound, ['-V']), /^Version 1\.(1[7-9]|[2-9]\d)\./);
-});
+test(
+  'containerd has the version that machines run, and unbound runs with its own libraries',
+  AS_ROOT,
+  async () => {
+    const { containerd, unbound } = await obtainAllTools(['containerd', 'unbound']);
+    const { version } = TOOLS.containerd;
+    assert.ok((await runCommand(containerd, ['--version'])).includes(` ${version}`));
+    assert.match(await runCommand(unbound, ['-V']), /^Version 1\.(1[7-9]|[2-9]\d)\./);
+  },
+);
 
 test('the Node for images is the pinned version', async () => {
   assert.equal(await runCommand(await obtainToolByName('node'), ['--version']), `v${TOOLS.node.version}\n`);
