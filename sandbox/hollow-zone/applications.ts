@@ -43,7 +43,19 @@ export function createApplicationServer(image: string): Server {
     return createHttp2Server((request, response) => {
       response.writeHead(200, { 'content-type': 'application/grpc', image });
       response.addTrailers({ 'grpc-status': '0' });
-      request.on('error', () => undefined).pipe(response);
+      let pending = Buffer.alloc(0);
+      request.on('data', (part: Buffer) => {
+        pending = Buffer.concat([pending, part]);
+        // Like a gRPC server, answers only whole messages. Each begins with a flag and its length.
+        for (
+          let end;
+          pending.length >= 5 && (end = 5 + pending.readUInt32BE(1)) <= pending.length;
+          pending = pending.subarray(end)
+        )
+          response.write(pending.subarray(0, end));
+      });
+      request.on('end', () => response.end());
+      request.on('error', () => undefined);
     });
   const answer: RequestListener = ({ url }, response) => {
     if (hangs) return;

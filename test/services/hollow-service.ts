@@ -60,7 +60,9 @@ export class HollowService {
   async answers(requests: number): Promise<Record<string, number>> {
     const counts: Record<string, number> = {};
     for (let sent = 0; sent < requests; sent++) {
-      const tag = (await (await fetch(this.url)).text()).trim().replace('web:', '');
+      // After a reload, the old process would serve one more request on a kept-alive connection.
+      const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(10_000) };
+      const tag = (await (await fetch(this.url, options)).text()).trim().replace('web:', '');
       counts[tag] = (counts[tag] ?? 0) + 1;
     }
     return counts;
