@@ -31,6 +31,7 @@ const UNDO_QUESTION_MS = 3_600_000;
 /** The choices after a failed step or undo. Past the commit point, roll-back is not offered. */
 function offerOfFailure(choices: readonly string[], onFailure: 'roll-back' | 'keep'): Offer {
   if (choices.includes('leave')) return { choices: ['retry', 'wait', 'leave'], default: 'leave' };
+  if (choices.includes('continue')) return { choices: ['retry', 'continue', 'keep'], default: 'keep' };
   // The machine cannot be drained.
   if (choices.includes('terminate')) return { choices: ['wait', 'terminate', 'abort'], default: 'abort' };
   if (choices.includes('roll-back')) return { choices: ['retry', 'roll-back', 'keep'], default: onFailure };

@@ -5,6 +5,7 @@ import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
 import { servicesOf, withServices } from './running-services.ts';
 import { activeZone } from './zones.ts';
+import { Context } from '@temporalio/activity';
 
 const world = withServices(activeZone(), servicesOf({ web: 'web:1' }));
 world.recordSets = [
@@ -26,6 +27,14 @@ const ROLLED_BACK = { then: 'Aborted', message: /everything was undone/, success
 
 /** One call from each child operation, in order. */
 const PHASES = ['instance.create machines/worker-0/instance', 'service.grow', 'etcd.answers'] as const;
+
+/** Fails in one zone, after some successful calls there. */
+const failsIn =
+  (zone, message, successes = 0) =>
+  () =>
+    Context.current().info.taskQueue.endsWith(zone) && successes-- <= 0
+      ? fails('GateFailed', message)
+      : DEFAULT_REPLY;
 
 decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
   {
@@ -113,6 +122,24 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     successor: 'destroyed',
   },
   {
+    when: 'the old zone is down at the rollback: both zones stay, and DNS still points at the new one',
+    answers: { 'apiserver.ready': failsIn('zone03', 'no answer') },
+    asks: { destroy: 'roll-back', 'failure-1': NO_ANSWER },
+    then: 'Leftover',
+    message: /would promote zone03, but zone03 is not healthy: .*no answer/,
+    successor: 'active',
+    check: ({ cloud }) => assert.equal(cloud.calls.filter((call) => call === 'dns.leads').length, 1),
+  },
+  {
+    when: 'the new zone cannot be backed up, and the user continues the rollback',
+    answers: { 'etcd.snapshot': fails('GateFailed', 'disk full') },
+    asks: { destroy: 'roll-back', 'failure-1': 'continue' },
+    questionText: /would destroy zone04, but it cannot be backed up: disk full/,
+    then: 'Declined',
+    left: [NAMES],
+    successor: 'destroyed',
+  },
+  {
     when: 'a manually created DNS record points at the old zone',
     answers: { 'names.led': { names: ['shop.prod.example.com'] } },
     asks: { destroy: 'approve', 'destroy-2': NO_ANSWER },
@@ -143,7 +170,7 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
   },
   {
     when: 'the new zone is unhealthy before its promotion',
-    answers: { 'apiserver.ready': inSequence(DEFAULT_REPLY, fails('GateFailed', 'it has fallen ill')) },
+    answers: { 'apiserver.ready': failsIn('zone04', 'it has fallen ill', 1) },
     asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
     message: /it has fallen ill/,

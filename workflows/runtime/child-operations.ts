@@ -4,6 +4,7 @@ import {
   CancellationScope,
   executeChild,
   ParentClosePolicy,
+  patched,
   TemporalFailure,
   workflowInfo,
 } from '@temporalio/workflow';
@@ -14,7 +15,7 @@ import { PARENT_ACTORS_MEMO } from './authorization.ts';
 import { readAwsResourcesCreatedByCluster } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
-import type { FailedUndo } from './questions.ts';
+import { askAboutUnsafeUndo, type FailedUndo } from './questions.ts';
 
 /** Registers a second child operation that undoes the given one if the parent operation fails later. */
 export const registerChildUndo = (
@@ -55,6 +56,7 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
     status.step(step, { state: 'undoing' });
     try {
       if (by.type === 'DestroyZone') await refuseIfHoldsData(by.input.zone);
+      if (patched(GUARDS_UNDO)) await guardUndo(operation, by);
       await start(operation, by);
       status.step(step, { state: 'undone' });
     } catch (error) {
@@ -67,6 +69,43 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
     }
   }
   return [];
+}
+
+/** Patch id. Older runs neither check the zone that a rollback returns to, nor back up the one that it destroys. */
+const GUARDS_UNDO = 'undo-keeps-what-works';
+
+/** Throws unless the undo is safe, or the user insists on it. */
+async function guardUndo(operation: Operation, undo: ChildOperation): Promise<void> {
+  const { whyNotRollBack } = operation;
+  if (whyNotRollBack === undefined) return;
+  const checks = [whyNotRollBack];
+  if (undo.type === 'DestroyZone') checks.unshift(() => whyNoBackup(operation, undo.input));
+  for (const check of checks)
+    for (let why = await check(); why !== undefined; why = await check()) {
+      const text = `The rollback would ${undo.what}, but ${why}`;
+      const choice = await askAboutUnsafeUndo(operation, text);
+      if (choice === 'keep') throw ApplicationFailure.nonRetryable(text, 'GateFailed' satisfies FailureType);
+      if (choice === 'continue') break;
+    }
+}
+
+/** Backs up a zone, or returns why it cannot. */
+async function whyNoBackup(
+  operation: Operation,
+  { zone, bucket }: { readonly zone: string; readonly bucket: string },
+): Promise<string | undefined> {
+  try {
+    await start(operation, {
+      type: 'EtcdBackupRestore',
+      id: `last-backup-${zone}`,
+      what: `back up ${zone}`,
+      input: { zone, bucket, onFailure: 'roll-back' },
+    });
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return `it cannot be backed up: ${reasonOf(error)}`;
+  }
 }
 
 /** Throws if the zone has persistent volumes or does not respond, so that a rollback never destroys data. */

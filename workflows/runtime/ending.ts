@@ -170,7 +170,7 @@ export function incompleteRollbackFailure(
   return ApplicationFailure.create({
     type: 'Leftover',
     nonRetryable: true,
-    message: `Cannot clean up after "${operation.id}": ${parts.join('; ')}${hostsText(operation.undos.entries)}`,
+    message: `Cannot clean up after "${operation.id}": ${parts.join('; ')}${hostsText(operation.undos.entries)}${stuck[0] ? `\n${stuck[0].because}` : ''}`,
     details: [{ stuck: namesOf(stuck), left }],
     ...(cause ? { cause } : {}),
   });

@@ -88,6 +88,8 @@ export class Operation extends RunControl {
   carriedState: unknown;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
+  /** Set if the children build a zone that may get traffic. Says what is wrong with the zone that a rollback returns to. */
+  whyNotRollBack: (() => Promise<string | undefined>) | undefined;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));

@@ -135,6 +135,21 @@ export async function askAboutFailedUndos(
   return choice as 'retry' | 'wait' | 'leave';
 }
 
+/** Asks about an undo that could remove the last thing that works. Without an answer, everything is kept. */
+export async function askAboutUnsafeUndo({ status, input }: QuestionContext, why: string): Promise<string> {
+  if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask') return 'keep';
+  const question = {
+    id: status.nextQuestionId(),
+    text: truncateMiddle(
+      `${firstLine(why)}. Check again, continue the rollback, or keep both zones?`,
+      LONGEST_QUESTION,
+    ),
+    choices: ['retry', 'continue', 'keep'],
+    default: 'keep',
+  };
+  return openQuestion(status, question, Math.min(input.questionDeadlineMs, MAX_DURATION_MS));
+}
+
 /** Creates the non-retryable `Declined` failure that ends an operation when a question is answered with a refusal. */
 export const createDeclinedFailure = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');

@@ -1,11 +1,11 @@
 /**
  * UpgradeZone: replaces a zone with a new one, through child operations.
  *
- * 1. Create the new zone (CreateZone). Undo: destroy it (DestroyZone).
+ * 1. Create the new zone (CreateZone). Undo, if the old zone is healthy: back it up and destroy it (DestroyZone).
  * 2. Start the old zone's services in it (ApplyServices). If requested, back up the old zone (EtcdBackupRestore) and
  *    restore its objects into the new one (RestoreObjects). Check the new zone's health.
  * 3. Copy the old zone's schedules, retention rules and zone watch. Destroying the new zone ends them.
- * 4. Point the environment's DNS records at it (PromoteZone). Undo: point them back.
+ * 4. Point the environment's DNS records at it (PromoteZone). Undo, if the old zone is healthy: point them back.
  * 5. Check that it stays healthy for the soak time.
  * 6. Ask the user, then commit point: destroy the old zone (DestroyZone).
  */
@@ -52,6 +52,7 @@ interface Checkpoint {
 
 export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
   runOperation(operations.UpgradeZone, raw, async (operation, input) => {
+    operation.whyNotRollBack = () => whyUnhealthy(input.zone);
     const checkpoint = (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
     const { plan, soakUntil } = checkpoint;
     const { zone, to, names } = plan;
@@ -69,6 +70,11 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
       );
     return { zone, to, names, destroyed };
   });
+
+async function whyUnhealthy(zone: string): Promise<string | undefined> {
+  const [problem] = clusterProblems(await checkCluster(zone, { onlyIll: true }));
+  return problem && `${zone} is not healthy: ${problem}`;
+}
 
 /** Patch id. Older runs do not recheck the services before the promotion, or the health before the destruction. */
 const RECHECKS = 'upgrade-looks-again';

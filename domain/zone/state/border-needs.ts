@@ -70,8 +70,10 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     // `resources.*` are called only after the borders have an image that serves them.
     optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready', 'router.reconnect'],
   },
-  // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
-  UpgradeZone: { optional: ['cluster.made', 'service.instances'] },
+  // An upgrade lists the old zone's volumes, and checks its health before a rollback. Other calls go to the new zone.
+  UpgradeZone: {
+    optional: ['cluster.made', 'etcd.answers', 'nodes.look', 'discovery.look', 'service.instances'],
+  },
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
   MaintainEtcd: { fenced: true, activities: ['etcd.usage', 'etcd.defragment', 'etcd.disarm'] },
