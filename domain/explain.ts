@@ -157,7 +157,7 @@ export function operationStatusMarkdown(
     );
   }
   if (explanation.noReturn !== undefined)
-    lines.push(`- cannot be aborted any more: ${escape(explanation.noReturn)}`);
+    lines.push(`- cannot be undone any more: ${escape(explanation.noReturn)}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
   // Markdown joins lines unless a blank line separates them.
   return lines.join('\n\n');

@@ -1,11 +1,5 @@
-import {
-  WorkflowFailedError,
-  WorkflowUpdateFailedError,
-  type ApplicationFailure,
-  type WorkflowHandle,
-} from '@temporalio/client';
+import { WorkflowFailedError, type ApplicationFailure, type WorkflowHandle } from '@temporalio/client';
 import protos from '@temporalio/proto';
-import assert from 'node:assert/strict';
 import type { Explanation, OperationQuestion } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
@@ -69,8 +63,7 @@ export class Run {
     const explain = explainOf(this.handle);
     const { noReturn } = await explain();
     if (by === 'cancel') await this.handle.cancel();
-    else if (noReturn === undefined) await this.control('abort');
-    else await assert.rejects(this.control('abort'), WorkflowUpdateFailedError);
+    else await this.control('abort');
     if (noReturn !== undefined) return [];
     await eventually(explain, ({ state }) => state === 'undoing');
     await eventually(explainOf(running), ({ state }) => state === 'undoing');

@@ -5,15 +5,7 @@ import {
   getOperationLiveness,
   markOperationsLostIfWorkAbandoned,
 } from '../../activities/lock/operation-liveness.ts';
-import {
-  control,
-  waitForExplanation,
-  failureOf,
-  ToyRuntime,
-  progress,
-  refusal,
-  type Run,
-} from './toy-runtime.ts';
+import { control, waitForExplanation, failureOf, ToyRuntime, progress, type Run } from './toy-runtime.ts';
 
 let frame: ToyRuntime;
 before(async () => {
@@ -103,11 +95,10 @@ describe('committed work', { concurrency: 3 }, () => {
     assert.deepEqual([...certain], [['series', 'ended']]);
   });
 
-  test('completes despite a cancellation during the commit, and the next step does not start', async () => {
+  test('completes despite an abort during the commit, and the next step does not start', async () => {
     const run = await frame.start('ToySeries');
     const look = await holdAtCommit(run, 'first');
-    assert.match(await refusal(control(run, 'abort')), /first has taken over/);
-    await run.handle.cancel();
+    assert.match(await control(run, 'abort', { reason: '' }), /first has taken over, which cannot be undone/);
     look.release();
     const { type, message } = await failureOf(run);
     assert.deepEqual([type, message], ['Aborted', 'Aborted; first has taken over, and that is not undone']);

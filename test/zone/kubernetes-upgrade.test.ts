@@ -59,8 +59,7 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
   async function abortUpgradeAt(step: RegExp): Promise<string> {
     await good('zone', 'update', newFile(), ...NO_QUESTIONS, '--detach');
     await waitForOperationStep({ id, step });
-    // An abort is refused while a machine is being terminated.
-    await until('the abort to be accepted', 60, () => good('op', 'abort', id, '--yes'));
+    await good('op', 'abort', id, '--yes');
     const { stdout, stderr } = await run('op', 'show', id, '--follow');
     return stdout + stderr;
   }

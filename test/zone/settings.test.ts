@@ -158,7 +158,6 @@ suite('changing the settings of a running zone', { timeout: 2_400_000 }, () => {
     const update = run('zone', 'update', zone.file({ monitoring: true, alerts, signIn }), '--yes');
     let hasEnded = false;
     void update.finally(() => (hasEnded = true));
-    // An abort is refused while a machine is being deleted.
     const abortAfterDirector = async () =>
       hasEnded ||
       (!('director-0' in (await instances())) &&

@@ -56,6 +56,9 @@ const refuse = (message: string) => ApplicationFailure.nonRetryable(message, 'De
 /** Patch id. Older runs ignored these signals. */
 const CONTROL_SIGNALS = 'control-signals';
 
+/** Patch id. Older runs refuse an abort while they pass a commit point. */
+const DEFERRED_ABORT = 'abort-after-commit-point';
+
 /** The status line that an aborted operation shows during its rollback. */
 export const ABORTED_OPERATION_STATUS_LINE = 'aborted: undoing what was done';
 
@@ -96,7 +99,7 @@ export function installOperationHandlers(
     if (authorized === undefined)
       return control.apply(message, { actor: message.actor, actorName: message.actorName });
     return authorized.then((sender) => {
-      // The operation went on during the check: the question might be closed, or a commit point reached.
+      // The operation went on during the check: the question might be closed, or the operation have ended.
       control.validate(message);
       return control.apply(message, sender);
     });
@@ -170,14 +173,18 @@ function createControls(status: OperationStatus, abort: () => void): Record<Cont
         mustNotHaveEnded();
         if (aborting) throw refuse('Cannot abort: the operation is already being aborted');
         mustBeRunning();
-        if (status.noReturn !== undefined) throw refuse(`Cannot abort: ${status.noReturn}`);
       },
       apply({ reason }, sender) {
+        if (status.noReturn !== undefined && !patched(DEFERRED_ABORT))
+          throw refuse(`Cannot abort: ${status.noReturn}`);
         aborting = true;
         status.decided({ question: 'abort', choice: 'abort', reason, ...sender });
-        status.undoing(ABORTED_OPERATION_STATUS_LINE);
+        const { noReturn } = status;
+        if (noReturn === undefined) status.undoing(ABORTED_OPERATION_STATUS_LINE);
         abort();
-        return 'aborting: what was done is being undone';
+        return noReturn === undefined
+          ? 'aborting: what was done is being undone'
+          : `${noReturn}, which cannot be undone; the operation finishes that step and starts no other`;
       },
     },
     decide: {

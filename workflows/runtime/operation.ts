@@ -257,10 +257,10 @@ export class Operation extends RunControl {
   }
 
   /**
-   * Passes a commit point: commits everything so far, and runs `body`, which cannot be aborted. Steps after `body` can
+   * Passes a commit point: commits everything so far, and runs `body`, which an abort waits for. Steps after `body` can
    * be undone again.
    *
-   * @param what shown to the user as the reason for refusing an abort, and as what is committed
+   * @param what shown to the user as the reason for delaying an abort, and as what is committed
    */
   async passCommitPoint<T>(what: string, body: () => Promise<T>): Promise<T> {
     await this.waitIfPaused();
@@ -268,7 +268,7 @@ export class Operation extends RunControl {
     this.status.setCommitPointReason(what);
     const result = await CancellationScope.nonCancellable(body);
     this.status.setCommitPointReason(undefined);
-    // Unlike an abort, a workflow cancellation cannot be refused. One that arrived during `body` takes effect here.
+    // An abort that arrived during `body` takes effect here.
     if (CancellationScope.current().consideredCancelled) this.end(new CancelledFailure('Aborted'));
     return result;
   }

@@ -47,7 +47,7 @@ export async function runOperation<S extends InputSchema, R>(
   const admission = createZoneLockClient(operation);
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
-    // Unlike an abort, a workflow cancellation has no validator to refuse it. Past a commit point, it is ignored here.
+    // At a commit point, `passCommitPoint` applies the abort once that is safe.
     if (status.noReturn !== undefined) return;
     operation.end(new CancelledFailure('Aborted'));
     if (status.phase === 'running') status.undoing(ABORTED_OPERATION_STATUS_LINE);

@@ -207,7 +207,7 @@ export class OperationStatus {
   get decisions(): readonly AnsweredQuestion[] {
     return this.#decisions;
   }
-  /** Why the operation cannot be aborted at the moment, if it is passing a commit point. */
+  /** Why an abort has to wait, if the operation is passing a commit point. */
   get noReturn(): string | undefined {
     return this.#noReturn;
   }
@@ -240,7 +240,7 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** Sets the reason for refusing aborts while the operation passes a commit point. `undefined` allows them again. */
+  /** Sets the reason for delaying an abort while the operation passes a commit point. */
   setCommitPointReason(reason: string | undefined): void {
     this.#noReturn = reason;
     this.#publish();
@@ -438,11 +438,10 @@ function headlineOf({ phase, question, paused, waits, undoing }: StatusSnapshot)
 }
 
 /** Lists the commands that a user can send now. A rollback cannot be paused or aborted, but can have an open question. */
-function availableControls({ phase, question, paused, noReturn }: StatusSnapshot): string[] {
+function availableControls({ phase, question, paused }: StatusSnapshot): string[] {
   if (hasEnded(phase)) return [];
   const decide = question?.choices.map((choice) => `decide ${choice}`) ?? [];
   if (phase === 'undoing') return decide;
-  const abort = noReturn === undefined ? ['abort'] : [];
-  if (question) return [...decide, ...abort];
-  return [paused ? 'resume' : 'pause', ...abort];
+  if (question) return [...decide, 'abort'];
+  return [paused ? 'resume' : 'pause', 'abort'];
 }

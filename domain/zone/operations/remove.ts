@@ -48,7 +48,7 @@ export interface RemovePlan {
   readonly hash: string;
 }
 
-/** Why a removal cannot be aborted after its commit point. Shown by `explain` and when an abort is refused. */
+/** Why a removal cannot be undone after its commit point. Shown by `explain` and in the reply to an abort. */
 export const IRREVERSIBLE_REMOVAL_REASON = 'its machine is being terminated, which cannot be undone';
 
 /**
