@@ -102,7 +102,9 @@ export async function prepareServiceRollback(
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const revisions = await readRevisions(sources.context, zoneState, service);
   const { spec } = selectRollbackRevision(revisions, zoneState, service, to);
-  return prepareServiceChange(sources, zoneState, { service, spec }, flags);
+  const request = await prepareServiceChange(sources, zoneState, { service, spec }, flags);
+  // A queued rollback must not pass the rolls that it is meant to follow.
+  return request.input.queued ? request : { ...request, input: { ...request.input, urgent: true } };
 }
 
 /** Reads the service from `--file`. Returns undefined if only `--image` is given. */

@@ -38,6 +38,8 @@ export const lockRequestSchema = participantSchema.extend({
   wait: z.boolean(),
   /** The workflow id of the parent operation. While the parent holds the lock, this operation shares its lease. */
   under: z.string().optional(),
+  /** Set for a restore, a repair or a rollback, which goes before the other queued requests. */
+  urgent: z.literal(true).optional(),
 });
 export type LockRequest = z.output<typeof lockRequestSchema>;
 
@@ -121,7 +123,7 @@ export function nextLockState(
 ): LockState {
   const { lives, quiet, at } = findings;
   const isRunning = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
-  const queued = requests.toSorted(compareByArrival).filter(isRunning);
+  const queued = requests.toSorted(compareByTurn).filter(isRunning);
   const number = holding.number + 1;
   if (isLockHeld(holding)) {
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
@@ -197,6 +199,15 @@ export const holdsLock = (holding: LockState, { operation }: Pick<LockHolder, 'o
 
 export const compareByArrival = (a: LockRequest, b: LockRequest): number =>
   a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation);
+
+/** A drift check changes nothing and can run at any time, so no request waits for one that is still queued. */
+export const yieldsToOthers = ({ type }: LockRequest): boolean => type === 'CheckDrift';
+
+const rankOf = (request: LockRequest): number => (request.urgent ? -1 : Number(yieldsToOthers(request)));
+
+/** The order in which requests are granted. */
+export const compareByTurn = (a: LockRequest, b: LockRequest): number =>
+  rankOf(a) - rankOf(b) || compareByArrival(a, b);
 
 /** Builds the fencing token of the current lease. Pass the holder's service lock, or omit it for a whole-zone lock. */
 export const fencingTokenOf = ({ zone, epoch, number, operation }: LockState, turn?: ServiceLock): Fence => ({

@@ -2,7 +2,9 @@
 import { isAdoptZoneRequest } from './epoch.ts';
 import {
   compareByArrival,
+  compareByTurn,
   holdsLock,
+  yieldsToOthers,
   type LockRequest,
   type LockState,
   type OperationLiveness,
@@ -18,9 +20,11 @@ export const FRONT_LENGTH = 50;
  */
 export const MAX_QUEUE_LENGTH = 500;
 
-/** A child operation goes first, because the lock holder is waiting for it. So does a request to adopt the zone. */
+/** A child operation goes first, because the lock holder is waiting for it. So do urgent requests and adoptions. */
 export const skipsQueue = (request: LockRequest): boolean =>
-  request.under !== undefined || isAdoptZoneRequest(request);
+  request.under !== undefined || request.urgent === true || isAdoptZoneRequest(request);
+
+const isOnlyUrgent = ({ urgent, under }: LockRequest): boolean => urgent === true && under === undefined;
 
 export class WaitingList {
   readonly #sorted: LockRequest[] = [];
@@ -62,7 +66,11 @@ export class WaitingList {
   /** The requests to decide on next. */
   front(): LockRequest[] {
     const others = this.#sorted.filter((request) => !skipsQueue(request));
-    return [...this.#sorted.filter(skipsQueue), ...others].slice(0, FRONT_LENGTH);
+    // The lock holder's children must fit, however many requests are urgent.
+    const first = this.#sorted
+      .filter(skipsQueue)
+      .toSorted((a, b) => Number(isOnlyUrgent(a)) - Number(isOnlyUrgent(b)));
+    return [...first, ...others].slice(0, FRONT_LENGTH);
   }
 
   /** True if at least `count` listed requests will be considered before this one. */
@@ -95,9 +103,9 @@ export function requestsToCheck(
   const isUnchecked = ({ operation }: LockRequest) => !lives.has(operation);
   const isUrgent = (request: LockRequest) =>
     skipsQueue(request) || holdsLock(holding, request) || ending.includes(request.operation);
-  const queued = requests.filter((request) => !isUrgent(request)).toSorted(compareByArrival);
+  const queued = requests.filter((request) => !isUrgent(request)).toSorted(compareByTurn);
   const isBlocked = queued.some(
-    (one) => one.services === undefined && lives.get(one.operation) === 'at work',
+    (one) => one.services === undefined && !yieldsToOthers(one) && lives.get(one.operation) === 'at work',
   );
   const unchecked = isBlocked ? [] : queued.filter(isUnchecked);
   const firstWholeZone = unchecked.findIndex(({ services }) => services === undefined);

@@ -55,6 +55,8 @@ export const servicesOperations = {
        * specification instead.
        */
       queued: z.boolean().optional(),
+      /** Go before the routine operations that wait for the zone lock. Set for a rollback. */
+      urgent: z.boolean().optional(),
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;

@@ -148,6 +148,13 @@ function requestOf(operation: Operation): LockRequest | undefined {
     startedAt: workflowInfo().startTime.toISOString(),
     wait: whenHeld === 'wait',
     ...(conflicts === 'services' ? lockScopeOf(operation.input) : {}),
+    ...(isUrgent(type, operation.input) ? { urgent: true } : {}),
     ...(parent === undefined ? {} : { under: parent.workflowId }),
   };
 }
+
+/** Restores and repairs. `service rollback` marks its roll. */
+const URGENT_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects', 'NodeReplace'];
+
+const isUrgent = (type: string, input: object): boolean =>
+  URGENT_TYPES.includes(type) || ('urgent' in input && input.urgent === true);

@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { initialLockState, nextLockState } from '../../domain/lock/leases.ts';
+import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
+
+let second = 0;
+const request = (operation, more = {}) => ({
+  operation,
+  workflowId: operation,
+  type: operation,
+  askedAt: new Date(++second * 1_000).toISOString(),
+  ...more,
+});
+
+/** Decides as the lock manager does, with every operation still running. */
+function settle(state, requests) {
+  const list = new WaitingList();
+  for (const one of requests) list.add(one);
+  const lives = new Map();
+  const unchecked = () => requestsToCheck(state, list.front(), [], lives);
+  for (let batch = [...state.holders, ...unchecked()]; batch.length > 0; batch = unchecked())
+    for (const { operation } of batch) lives.set(operation, 'at work');
+  return nextLockState(state, list.front(), { lives, at: '' });
+}
+const holders = (state) => state.holders.map(({ operation }) => operation);
+const FREE = initialLockState('zone03');
+const ROLLING = settle(FREE, [request('blocked', { services: ['web'] })]);
+
+test('a restore goes before a long queue of routine work', () => {
+  const routine = Array.from({ length: 80 }, (_, at) => request(`join-${at}`));
+  assert.deepEqual(holders(settle(FREE, [...routine, request('restore', { urgent: true })])), ['restore']);
+});
+
+test('a queued drift check holds up no other service', () => {
+  const queue = [request('CheckDrift'), request('other', { services: ['api'] })];
+  assert.deepEqual(holders(settle(ROLLING, queue)), ['blocked', 'other']);
+});
+
+test('a rollback passes a queued update, but never shares a service with the holder', () => {
+  const rollbacks = ['web', 'api'].map((name) => request(name, { services: [name], urgent: true }));
+  const update = { ...request('UpdateZone'), askedAt: '' };
+  assert.deepEqual(holders(settle(ROLLING, [update, ...rollbacks, request('db', { services: ['db'] })])), [
+    'blocked',
+    'api',
+  ]);
+});
