@@ -109,7 +109,7 @@ function withoutPlacement(pod: ClusterObject): ClusterObject {
   });
 }
 
-/** Returns `wanted` as an update of `live`, which keeps its identity, owners, finalizers and generated content. */
+/** Returns `wanted` as an update of `live`, which keeps its identity, owners, finalizers, status and generated content. */
 export function asUpdateOf(live: ClusterObject, wanted: ClusterObject): ClusterObject {
   const { uid, resourceVersion, finalizers, ownerReferences, annotations = {} } = live.metadata;
   const assigned = Object.entries(annotations).filter(([key]) => ASSIGNED_ANNOTATIONS.test(key));
@@ -121,6 +121,8 @@ export function asUpdateOf(live: ClusterObject, wanted: ClusterObject): ClusterO
       ownerReferences,
       annotations: { ...Object.fromEntries(assigned), ...wanted.metadata.annotations },
     }),
+    // An update replaces the status of a custom resource whose definition has no status subresource.
+    status: live['status'],
     ...(wanted['aggregationRule'] === undefined ? {} : { rules: live['rules'] }),
   };
 }

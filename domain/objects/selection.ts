@@ -1,6 +1,15 @@
 /** Tells the objects that users created from those that Kubernetes, a controller or zonewright creates. */
 import { SERVICE_LABEL } from '../discovery/values.ts';
-import { kindOf, listAt, managersOf, nameOf, valueAt, type ClusterObject } from './object.ts';
+import {
+  fieldsAt,
+  isCustomResource,
+  kindOf,
+  listAt,
+  managersOf,
+  nameOf,
+  valueAt,
+  type ClusterObject,
+} from './object.ts';
 
 /** Kinds that describe a cluster's machines or its passing state. They are never read or restored. */
 export const TRANSIENT_KINDS: ReadonlySet<string> = new Set([
@@ -78,6 +87,8 @@ function isRecreatedByController(object: ClusterObject): boolean {
   const controller = object.metadata.ownerReferences?.find((owner) => owner.controller);
   // The other objects cannot wait for their namespace.
   if (kindOf(object) === 'Namespace') return false;
+  // A controller would generate another password or id, which the data on its volumes does not know.
+  if (['Secret', 'ConfigMap'].includes(kindOf(object))) return false;
   // A StatefulSet would create its claim again too, but not bind it to the same volume.
   return (
     controller !== undefined && (kindOf(object) !== 'PersistentVolumeClaim' || controller.kind === 'Pod')
@@ -103,7 +114,33 @@ function isCreatedByKubernetes(object: ClusterObject, { controllerAccounts }: Cl
   );
 }
 
+const ONE_OFF_KIND = /(Restore|Backup|Job|Run|Workflow|Migration|Request)$/;
+const FINAL_STATE = /^(succe(ss|ssful|eded)|completed?|finished|done|(partially)?failed|error)$/i;
+
+/**
+ * Custom resources have no standard for this. A database can be "failed" too, and must come back, so the kind's name or an
+ * end time has to show that the object runs only once.
+ */
+function hasCustomResourceFinished(object: ClusterObject): boolean {
+  const status = fieldsAt(object, 'status');
+  const hasEndTime = ['completionTime', 'completionTimestamp', 'completedAt', 'finishedAt'].some(
+    (field) => status[field],
+  );
+  const runsOnce = ONE_OFF_KIND.test(object.kind) && valueAt(object, 'spec', 'schedule') === undefined;
+  const conditions = Array.isArray(status['conditions']) ? listAt(status, 'conditions') : [];
+  const states = [
+    status['phase'],
+    status['state'],
+    ...conditions.map((one) => one['status'] === 'True' && one['type']),
+  ];
+  const isFinal = states.some((state) => typeof state === 'string' && FINAL_STATE.test(state));
+  // Restoring a database a second time would erase it, whatever its operator calls the state.
+  const hasRestored = object.kind.endsWith('Restore') && Object.keys(status).length > 0;
+  return runsOnce ? isFinal || hasEndTime || hasRestored : isFinal && hasEndTime;
+}
+
 function hasFinished(object: ClusterObject): boolean {
+  if (isCustomResource(object)) return hasCustomResourceFinished(object);
   if (kindOf(object) === 'Pod')
     return ['Succeeded', 'Failed'].includes(valueAt(object, 'status', 'phase') as string);
   return (
