@@ -1,6 +1,7 @@
 /** What the approval policy allows. A "user" is a name under `people`, or `slack:U…` for a Slack user tied to none. */
 import type { ApprovalPolicy } from './policy.ts';
 import { EVERY_ZONE, traitsOf, type OperationScope } from './scope.ts';
+import type { OperationType } from '../operations.ts';
 
 export type Permission = 'start' | 'approve';
 
@@ -36,6 +37,26 @@ export function permittedUsers(
   const users = new Set(policy.rules.flatMap(({ who }) => who.map((name) => userOf(policy, name))));
   return [...users].filter((user) => isPermitted(policy, user, permission, scope)).toSorted();
 }
+
+/** For each operation type, the others that can have its effect. */
+const SAME_EFFECT: Readonly<Record<string, readonly OperationType[]>> = {
+  ApplyServices: ['RollingServiceUpdate'],
+  EtcdRestore: ['RestoreObjects'],
+  LabelNode: ['UpdateZone'],
+  NodeJoin: ['NodeReplace'],
+  NodeRemove: ['NodeReplace'],
+  RestoreObjects: ['EtcdRestore'],
+  WipeZone: ['DestroyZone'],
+};
+
+/** Extends each `secondPerson` entry to the operations with the same effect. */
+export const withEquivalentOperations = (policy: ApprovalPolicy): ApprovalPolicy => ({
+  ...policy,
+  secondPerson: policy.secondPerson.map((entry) => ({
+    ...entry,
+    operations: [...new Set(entry.operations.flatMap((type) => [type, ...(SAME_EFFECT[type] ?? [])]))],
+  })),
+});
 
 /** True if the operation, or one whose work it includes, needs a second person in any of its zones. */
 export function needsSecondPerson(policy: ApprovalPolicy, { type, zones }: OperationScope): boolean {

@@ -9,6 +9,7 @@ import { scopeOf } from '../../domain/approvals/scope.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 
 const person = (name: string) => ({ aws: `arn:aws:iam::123456789012:user/${name}`, may: 'view' });
 const PEOPLE = Object.fromEntries(['alice', 'bob', 'carol', 'bot'].map((name) => [name, person(name)]));
@@ -164,3 +165,15 @@ test('a user who starts an operation from Slack is not its second person', () =>
     assert.deepEqual(approversOf(policy, destroy('zone03'), starter), ['bob']);
   assert.deepEqual(approversOf(policy, destroy('zone04'), 'slack:UALICE'), ['alice', 'bob']);
 });
+
+for (const [listed, type, expected] of [
+  ['EtcdRestore', 'RestoreObjects', true],
+  ['NodeRemove', 'NodeReplace', true],
+  ['NodeRemove', 'MigrateZone', true],
+  ['ApplyServices', 'RollingServiceUpdate', true],
+  ['NodeRemove', 'NodeJoin', false],
+])
+  test(`a second person for ${listed} is ${expected ? 'also' : 'not'} needed for ${type}`, async () => {
+    const { activities } = workflowWorkerActivities({ secondPerson: [{ operations: [listed] }] });
+    assert.equal(needsSecondPerson(await activities['policy.read'](), { type, zones: ['zone03'] }), expected);
+  });
