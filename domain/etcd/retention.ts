@@ -54,6 +54,8 @@ export interface RetentionCandidate {
   readonly state: BackupState;
   /** ISO 8601, UTC. */
   readonly startedAt: string;
+  /** Tells apart the zones that had the same name. Without it, the backup counts as one of the latest zone. */
+  readonly claim?: { readonly zoneCreatedAt: string };
 }
 
 /** States of backups that are not known to be damaged. */
@@ -62,7 +64,8 @@ const UNDAMAGED: readonly BackupState[] = ['proven', 'partly proven', 'unproven'
 /**
  * Decides which backups to remove. Pinned, running and unreadable backups and the newest proven one are always kept.
  * Abandoned ones are always removed. The rules are applied twice: to the proven backups, and to all that are not known
- * to be damaged. An unproven backup therefore never displaces a proven one.
+ * to be damaged. An unproven backup therefore never displaces a proven one. Nor does a zone displace the backups of an
+ * earlier zone with its name.
  *
  * @param now milliseconds since the epoch. A backup with a later date is kept, and displaces no other.
  */
@@ -98,12 +101,14 @@ export function planRetention(
   // An unknown retention rule comes from a newer release and might keep any backup, so keep them all.
   for (const rule of Object.keys(rules).filter((name) => !(name in retentionSchema.shape)))
     for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
-  keepByRules(proven, rules, keep);
-  keepByRules(
-    counted.filter(({ state }) => UNDAMAGED.includes(state)),
-    rules,
-    keep,
-  );
+  const latestZone = counted.find(({ claim }) => claim)?.claim?.zoneCreatedAt;
+  for (const ofZone of Map.groupBy(counted, ({ claim }) => claim?.zoneCreatedAt ?? latestZone).values())
+    for (const states of [['proven'], UNDAMAGED])
+      keepByRules(
+        ofZone.filter(({ state }) => states.includes(state)),
+        rules,
+        keep,
+      );
   const kept = latestFirst.map(({ backup }) => ({ backup, because: [...(reasons.get(backup) ?? [])] }));
   return {
     keep: kept.filter(({ because }) => because.length > 0),

@@ -116,3 +116,14 @@ suite('backup retention', () => {
     assert.throws(() => retentionSchema.parse({ lasst: 1 }));
   });
 });
+
+test('a zone does not displace the backups of an earlier zone with its name', () => {
+  const backups = ['old', 'old', 'new', 'new'].map((zoneCreatedAt, at) => ({
+    backup: `${zoneCreatedAt}-${at}`,
+    state: 'proven',
+    startedAt: new Date(at * 60_000).toISOString(),
+    claim: { zoneCreatedAt },
+  }));
+  const rules = { last: 1, hourly: 1, daily: 0, weekly: 0 };
+  assert.deepEqual(planRetention(backups, { rules, pins: {} }).remove, ['old-0', 'new-2']);
+});
