@@ -22,8 +22,15 @@ export const recoveryMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   /** Pins a backup in an operation's name, unless it is already pinned. */
   'recovery.pin': asActivity(
     'pin the backup',
-    async ({ bucket, zone, backup, operation, at }: OperationPin & { readonly at: string }) => {
-      const pin = { actor: operation, reason: 'a zone is being built from it', at };
+    async ({
+      bucket,
+      zone,
+      backup,
+      operation,
+      at,
+      reason,
+    }: OperationPin & { readonly at: string; readonly reason?: string }) => {
+      const pin = { actor: operation, reason: reason ?? 'a zone is being built from it', at };
       await updateRetentionRecord(s3BackupStore(s3, bucket, signalOf()), zone, (record) =>
         record.pins[backup] === undefined ? withBackupPinned(record, backup, pin) : record,
       );

@@ -34,6 +34,8 @@ decisionTable({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' 
 const WORKERS = [world.idOf('machines/worker-0/instance')];
 const admitted: unknown[] = [];
 
+const pinCalls = ({ calls }) => calls.filter((call) => call.endsWith('pin'));
+
 const beforeCommit = [
   'etcd.snapshot',
   'etcd.prove',
@@ -90,6 +92,18 @@ decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
     message: /is not proven: /,
+    check: ({ cloud }) =>
+      assert.deepEqual(pinCalls(cloud), ['recovery.pin', 'recovery.pin', 'recovery.unpin']),
+  },
+  {
+    when: 'the safety backup cannot be proven and the user skips that: it stays pinned, like the source',
+    answers: { 'etcd.prove': fails('GateFailed', 'disk full') },
+    asks: { 'failure-1': 'skip' },
+    questionText: /disk full.*"skip" to continue without a proven safety backup/,
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
+    check: ({ cloud }) => assert.deepEqual(pinCalls(cloud), ['recovery.pin', 'recovery.pin']),
   },
   {
     when: 'the safety backup is proven on a retry',

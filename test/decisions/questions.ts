@@ -34,6 +34,8 @@ function offerOfFailure(choices: readonly string[], onFailure: 'roll-back' | 'ke
   if (choices.includes('continue')) return { choices: ['retry', 'continue', 'keep'], default: 'keep' };
   // The machine cannot be drained.
   if (choices.includes('terminate')) return { choices: ['wait', 'terminate', 'abort'], default: 'abort' };
+  if (choices.includes('skip'))
+    return { choices: ['retry', 'roll-back', 'keep', 'skip'], default: onFailure };
   if (choices.includes('roll-back')) return { choices: ['retry', 'roll-back', 'keep'], default: onFailure };
   return { choices: ['retry', 'keep'], default: 'keep' };
 }

@@ -36,7 +36,7 @@ import { exemptBackupFromRollback } from './etcd-backup-restore.ts';
 import { deleteOldDirectors, freeSlotOfNewDirector, withoutNeedlessStops } from './restore-directors.ts';
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
-import { assertRestorePossible, takeSafetyBackup } from './restore-safety.ts';
+import { assertRestorePossible, pinForRestore, takeSafetyBackup } from './restore-safety.ts';
 
 export interface EtcdRestoreResult {
   readonly zone: string;
@@ -45,7 +45,7 @@ export interface EtcdRestoreResult {
   readonly director: { readonly machine: string; readonly instanceId: string };
   /** The instance of the first old director. Empty if the manifest listed none. */
   readonly replaced: string;
-  /** The safety backup taken before the restore. Absent if etcd was down. */
+  /** The safety backup taken before the restore. Absent if etcd was down, or the user skipped it. */
   readonly safety?: string;
   /** The restored etcd's revision at the time of the health check. */
   readonly revision: string;
@@ -72,6 +72,8 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
     const checkpoint = operation.carriedState as Checkpoint | undefined;
     if (checkpoint === undefined) await assertRestorePossible(operation, plan, input.bucket);
     await obtainPlanApproval(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
+    const source = { bucket: input.bucket, zone: plan.zone, backup: plan.backup };
+    if (checkpoint === undefined) await pinForRestore(operation, source, 'a restore used it');
     await replaceDeadBorders(operation, input, plan, checkpoint?.borders ?? 0);
     const restored = checkpoint?.restored ?? (await restoreOnNewDirector(operation, input, plan));
     const result = await joinOtherDirectors(operation, input, plan, restored);
@@ -104,16 +106,18 @@ async function restoreOnNewDirector(
 ): Promise<EtcdRestoreResult> {
   const { zone, machine, recovery } = plan;
   const borders = recovery?.borders.map(({ remove }) => remove.machine) ?? [];
-  const safety = await takeSafetyBackup(operation, plan, input.bucket);
-  const marker = safety === undefined ? undefined : await writeMarker(operation, zone);
+  const { safety, isEtcdUp } = await takeSafetyBackup(operation, plan, input.bucket);
+  const marker = isEtcdUp
+    ? await operation.skippable('the marker', () => writeMarker(operation, zone))
+    : undefined;
   // The revision bump depends on the old etcd's latest revision, which was unknown at planning time.
   const seen = [...plan.seen, marker?.revision ?? '0'];
   const bumpRevision = etcdRevisionBumpForRestore(plan.snapshot, seen, Date.now());
   const manifest = createManifestEditor(operation, input, plan.steps);
   await manifest.hold();
   // After a rollback, the new borders need the old discovery etcd.
-  if (safety !== undefined && borders.length > 0) await registerDeferredBorders(operation, manifest, input);
-  await freeSlotOfNewDirector(operation, input, plan, { manifest, isEtcdUp: safety !== undefined });
+  if (isEtcdUp && borders.length > 0) await registerDeferredBorders(operation, manifest, input);
+  await freeSlotOfNewDirector(operation, input, plan, { manifest, isEtcdUp });
   const steps = (await withoutNeedlessStops(operation, plan)).map((step) =>
     step.kind === 'snapshot-copy' ? { ...step, plan: { ...step.plan, bumpRevision } } : step,
   );

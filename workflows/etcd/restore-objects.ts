@@ -15,12 +15,13 @@ import { skippedCount, type ObjectRestorePlan } from '../../domain/objects/plan.
 import type { ObjectSource } from '../../domain/objects/source.ts';
 import { objectListText, type ObjectList, type RestoreObjectsResult } from '../../domain/objects/summary.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { exemptBackupFromRollback, takeBackup } from './etcd-backup-restore.ts';
-import { requireActiveZone, verifyBackupByRestoring } from './proof.ts';
+import { exemptBackupFromRollback } from './etcd-backup-restore.ts';
+import { requireActiveZone } from './proof.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { checkSource, withBackupOnBorder } from './object-source.ts';
+import { pinForRestore, takeProvenSafetyBackup } from './restore-safety.ts';
 
 type Input = InputOf<'RestoreObjects'>;
 
@@ -31,6 +32,13 @@ export const restoreObjects = (raw: unknown): Promise<RestoreObjectsResult> =>
     const plan = await makePlanOnBorder(operation, input, source);
     const what = `create ${plan.created.count} and overwrite ${plan.overwritten.count} objects in ${zone}, from ${backup}`;
     await obtainPlanApproval(operation, plan.hash, what);
+    // A new zone's source is pinned by the parent operation, or has just been taken.
+    if (!input.isNewZone)
+      await pinForRestore(
+        operation,
+        { bucket: input.bucket, zone: sourceZone, backup },
+        'objects were restored from it',
+      );
     const safety =
       plan.overwritten.count === 0 || input.isNewZone ? undefined : await takeSafetyBackup(operation, input);
     const wayBack = safety === undefined ? '' : ` (backup ${safety} has their previous state)`;
@@ -69,16 +77,12 @@ const makePlanOnBorder = (
   );
 
 /** Returns the backup's name. Retention does not run, since it could delete the backup that is being restored. */
-async function takeSafetyBackup(operation: Operation, { zone, bucket, limitMs }: Input): Promise<string> {
-  const backup = operation.id;
-  await takeBackup(operation, await requireActiveZone(operation, bucket, zone), bucket, limitMs);
-  await operation.askOnFailure('proof', () =>
-    operation.asStep(
-      'proof',
-      () => verifyBackupByRestoring(operation, { bucket, zone, backup }, limitMs),
-      'proving the safety backup',
-    ),
-  );
+async function takeSafetyBackup(
+  operation: Operation,
+  { zone, bucket, limitMs }: Input,
+): Promise<string | undefined> {
+  const origin = await requireActiveZone(operation, bucket, zone);
+  const backup = await takeProvenSafetyBackup(operation, origin, bucket, limitMs);
   exemptBackupFromRollback(operation);
   return backup;
 }

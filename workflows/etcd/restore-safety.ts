@@ -7,6 +7,8 @@ import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { takeBackup } from './etcd-backup-restore.ts';
 import { verifyBackupByRestoring } from './proof.ts';
+import type { BackupName } from '../../activities/cloud/store/backups.ts';
+import type { BackupOrigin } from '../../domain/etcd/backup.ts';
 
 /** Patch id. Older runs notice a damaged snapshot or an unusable key only at the step that needs it. */
 const CHECKS_FIRST = 'restore-checks-first';
@@ -37,28 +39,19 @@ const NO_QUORUM_TIMEOUT_MS = 15_000;
 /**
  * Takes and proves a backup of the current etcd. If etcd is down, asks the user whether to continue without one, unless
  * the approved plan says that its quorum is terminated.
- *
- * @returns the backup's name, or `undefined` if there is none
  */
 export async function takeSafetyBackup(
   operation: Operation,
   plan: RestorePlan,
   bucket: string,
-): Promise<string | undefined> {
+): Promise<{ readonly isEtcdUp: boolean; readonly safety?: string | undefined }> {
   const { zone, domain, zoneCreatedAt, recovery } = plan;
   const outage = await etcdOutage(operation, plan);
   if (outage === undefined) {
-    await takeBackup(operation, { zone, domain, zoneCreatedAt }, bucket, 60 * MINUTE);
-    await operation.askOnFailure('proof', () =>
-      operation.asStep(
-        'proof',
-        () => verifyBackupByRestoring(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
-        'proving the safety backup',
-      ),
-    );
-    return operation.id;
+    const origin = { zone, domain, zoneCreatedAt };
+    return { isEtcdUp: true, safety: await takeProvenSafetyBackup(operation, origin, bucket, 60 * MINUTE) };
   }
-  if (recovery?.quorum === 'terminated') return undefined;
+  if (recovery?.quorum === 'terminated') return { isEtcdUp: false };
   const choice = await operation.ask({
     id: 'no-safety-backup',
     text: `etcd of ${domain} is not responding (${outage}), so it cannot be backed up first. Restore anyway?`.slice(
@@ -70,7 +63,47 @@ export async function takeSafetyBackup(
   });
   if (choice !== 'restore')
     throw createDeclinedFailure('The restore was declined because etcd could not be backed up first');
-  return undefined;
+  return { isEtcdUp: false };
+}
+
+/** Takes, proves and pins a backup. Returns its name, unless it failed and the user has skipped it. */
+export function takeProvenSafetyBackup(
+  operation: Operation,
+  origin: BackupOrigin,
+  bucket: string,
+  limitMs: number,
+): Promise<string | undefined> {
+  const name = { bucket, zone: origin.zone, backup: operation.id };
+  return operation.skippable('a proven safety backup', async () => {
+    await takeBackup(operation, origin, bucket, limitMs);
+    // Even an unproven snapshot is the only copy of what the restore discards.
+    if (await pinForRestore(operation, name, 'it holds the state before a restore'))
+      operation.afterFailure(async ({ undone }) => {
+        if (!undone.includes('folder')) return;
+        const pin = { ...name, operation: operation.id };
+        await operation.mutateNonCancellable['recovery.unpin'](pin, 'unpinning the deleted safety backup');
+      });
+    await operation.askOnFailure('proof', () =>
+      operation.asStep(
+        'proof',
+        () => verifyBackupByRestoring(operation, name, limitMs),
+        'proving the safety backup',
+      ),
+    );
+    return name.backup;
+  });
+}
+
+/** Keeps a backup from retention until a user unpins it. Returns false in older runs, which pin nothing. */
+export async function pinForRestore(
+  operation: Operation,
+  name: BackupName,
+  reason: string,
+): Promise<boolean> {
+  if (!patched('restore-pins-backups')) return false;
+  const pin = { ...name, operation: operation.id, reason, at: new Date().toISOString() };
+  await operation.mutate['recovery.pin'](pin, `pinning ${name.backup}`);
+  return true;
 }
 
 /** Returns why etcd is not responding, or `undefined` if it responds. */

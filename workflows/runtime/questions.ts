@@ -28,6 +28,8 @@ export interface QuestionContext {
   readonly onFailure: OperationInput['onFailure'];
   /** The failure that is ending the operation, if any. No question is asked after it is set. */
   readonly ending: TemporalFailure | undefined;
+  /** Names the safety step in progress, which the user may skip if it fails. */
+  readonly skipping?: string | undefined;
   end(reason: TemporalFailure): TemporalFailure;
 }
 
@@ -164,10 +166,12 @@ async function askAboutFailure(
   const canRollBack = status.noReturn === undefined;
   if (operation.onFailure !== 'ask') return canRollBack ? operation.onFailure : 'keep';
   if (isStartedBySchedule(input.actor)) return canRollBack ? 'roll-back' : 'keep';
+  const { skipping } = operation;
+  const hint = skipping === undefined ? '' : `. Answer "skip" to continue without ${skipping}.`;
   return askUser(operation, {
     id: status.nextQuestionId(),
-    text: truncateMiddle(failureText(step, error), LONGEST_QUESTION),
-    choices: canRollBack ? ['retry', 'roll-back', 'keep'] : ['retry', 'keep'],
+    text: truncateMiddle(failureText(step, error) + hint, LONGEST_QUESTION),
+    choices: ['retry', ...(canRollBack ? ['roll-back'] : []), 'keep', ...(skipping ? ['skip'] : [])],
     default: canRollBack ? operation.row.onFailure : 'keep',
   });
 }
@@ -184,6 +188,10 @@ const firstLine = (message: string): string => message.split('\n')[0] ?? '';
 /** Failure types that end the operation without a question: a retry cannot restore a lost lease or resolve a conflict. */
 const FATAL_TYPES: readonly string[] = ['Conflict', 'Fenced'] satisfies FailureType[];
 
+const SKIPPED = 'Skipped';
+export const isSkip = (error: unknown): boolean =>
+  error instanceof ApplicationFailure && error.type === SKIPPED;
+
 /** Applies the failure policy to a failed step. Returns if the step is to be retried; otherwise ends the operation. */
 export async function handleStepFailure(
   operation: QuestionContext,
@@ -195,5 +203,6 @@ export async function handleStepFailure(
     throw operation.end(operation.status.noReturn === undefined ? error : markFailureAsNoRollback(error));
   const choice = await askAboutFailure(operation, step, error);
   if (choice === 'retry') return;
+  if (choice === 'skip') throw ApplicationFailure.nonRetryable(`skipped: ${reasonOf(error)}`, SKIPPED);
   throw operation.end(choice === 'keep' ? markFailureAsNoRollback(error) : error);
 }

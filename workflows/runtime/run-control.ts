@@ -7,7 +7,7 @@ import type { OperationStatus } from './status.ts';
 import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
 import { requireZoneLock } from './early-approval.ts';
-import { askUser, handleStepFailure, type QuestionSpec, type QuestionContext } from './questions.ts';
+import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionContext } from './questions.ts';
 import { UndoStack } from './undo.ts';
 
 /** An operation's control flow: pausing, questions, the failure policy, and the failure that ends it. */
@@ -19,6 +19,8 @@ export class RunControl implements QuestionContext {
   readonly authorization: Authorization;
   /** The operation's undo stack. Only the runtime uses it directly; workflows call `commit` and `passCommitPoint`. */
   readonly undos = new UndoStack();
+  /** While `skippable` runs: what a user who skips a failed step does without. */
+  skipping: string | undefined;
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
   #onFailure: OperationInput['onFailure'];
@@ -44,6 +46,19 @@ export class RunControl implements QuestionContext {
       return await body();
     } finally {
       this.#onFailure = requested;
+    }
+  }
+
+  /** Runs a safety step. If it fails, the user may also answer `skip`, and the result is then `undefined`. */
+  async skippable<T>(what: string, body: () => Promise<T>): Promise<T | undefined> {
+    this.skipping = what;
+    try {
+      return await body();
+    } catch (error) {
+      if (isSkip(error)) return undefined;
+      throw error;
+    } finally {
+      this.skipping = undefined;
     }
   }
 
@@ -98,7 +113,7 @@ export class RunControl implements QuestionContext {
         if (retries > 0) this.status.step(step, { state: 'done' });
         return result;
       } catch (error) {
-        if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
+        if (!(error instanceof TemporalFailure) || isCancellation(error) || isSkip(error)) throw error;
         if (rethrown.some((type) => type === failureType(error))) throw error;
         requireZoneLock(this);
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
