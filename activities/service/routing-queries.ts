@@ -13,6 +13,7 @@ import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients } from './stateful-sets.ts';
+import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 
 const DELAY_MS = 1_000;
 
@@ -67,9 +68,15 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       readEffectiveRouting(access, service),
     ]);
     const serving = pods.filter(({ isUp, isLeaving, isWithdrawn }) => isUp && !isLeaving && !isWithdrawn);
-    const missing = serving.filter(
+    const unregistered = serving.filter(
       ({ number, ip }) => !registeredAddressMatchesPodIp(ip, routing.hosts.get(number)),
     );
+    // The containers on a lost node keep their last status, but cannot register.
+    const nodes = unregistered.length === 0 ? [] : (await cluster().core.listNode()).items;
+    const lost = nodes
+      .filter((node) => nodeNotReadyReason(node) !== undefined)
+      .map(({ metadata }) => metadata?.name);
+    const missing = unregistered.filter(({ node }) => !lost.includes(node));
     if (missing.length > 0)
       throw new NotYet(
         `waiting until ${missing.map(({ name }) => name).join(', ')} are registered`,

@@ -163,10 +163,12 @@ const restoredText = ({
   revision,
   joined,
   borders,
+  down,
 }: OperationResult<'EtcdRestore'>): string =>
   [
     `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} runs on instance ${director.instanceId}`,
     ...(joined === undefined ? [] : [`directors joined: ${joined.join(', ')}`]),
     ...(borders === undefined ? [] : [`borders replaced: ${borders.join(', ')}`]),
+    ...(down === undefined ? [] : [`still down: ${down.join(', ')}; see "zonewright node replace"`]),
     ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),
   ].join('\n');

@@ -9,7 +9,7 @@
  *    directors again.
  * 6. Check the zone's health, re-register its nodes and refill service discovery. Delete the snapshot copy.
  * 7. Commit point: terminate the old directors and delete their resources.
- * 8. Join more directors, as NodeJoin does, until the zone has as many as its zone file asks for.
+ * 8. Join more directors, as NodeJoin does, until the zone has as many as before.
  * 9. Encrypt the restored Secrets, if the zone turned encryption on after it was created.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
@@ -53,6 +53,8 @@ export interface EtcdRestoreResult {
   readonly joined?: readonly string[];
   /** The borders that have a new machine. Absent if there are none. */
   readonly borders?: readonly string[];
+  /** The worker nodes that are stopped or not ready. Absent if there are none. */
+  readonly down?: readonly string[];
 }
 
 type Input = InputOf<'EtcdRestore'>;
@@ -128,7 +130,7 @@ async function restoreOnNewDirector(
   const discovery = await prepareDiscoveryRestore(operation, input);
   const instanceId = requireOutput(refs, instanceStep(machine.name));
   const restored = { instanceId, mark: marker?.mark, seed: discovery.seed };
-  const { revision } = await verifyRestoredZone(operation, input, plan, restored);
+  const { revision, down } = await verifyRestoredZone(operation, input, plan, restored);
   await discovery.resumeRouting();
   exemptBackupFromRollback(operation);
   await deleteSnapshotCopy(operation);
@@ -143,6 +145,7 @@ async function restoreOnNewDirector(
     ...(safety === undefined ? {} : { safety }),
     revision,
     ...(borders.length === 0 ? {} : { borders }),
+    ...(down.length === 0 ? {} : { down }),
   };
 }
 

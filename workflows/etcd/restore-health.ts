@@ -11,6 +11,9 @@ import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
 import { readRecordedServices } from '../manifest/services.ts';
 import { catchUpWithRotation } from './restore-keys.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { failureType } from '../runtime/failure-types.ts';
 
 interface Restored {
   /** The new director. */
@@ -46,12 +49,12 @@ export async function verifyRestoredZone(
     { instanceId },
     { what: 'controller-manager and scheduler', zone },
   );
-  await reconcileWorkers(operation, { zone, bucket });
+  const down = await reconcileWorkers(operation, { zone, bucket });
   await catchUpWithRotation(operation, plan);
   const probe = { name: `restore-${hash.slice(0, 8)}` };
   await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone });
   await operation.mutate['pod.remove'](probe, 'deleting the test pod', zone);
-  return found;
+  return { ...found, down };
 }
 
 interface Place {
@@ -68,8 +71,10 @@ interface Worker {
  * Brings the Node objects in a restored etcd, which date from the backup, in line with the zone's current worker nodes.
  * Nodes removed since the backup are deleted, which releases their pods. Workers that joined since are rebooted,
  * because a kubelet registers only at startup. Stopped machines are not waited for: a large zone nearly always has one.
+ *
+ * @returns the worker nodes that are stopped or did not become ready
  */
-async function reconcileWorkers(operation: Operation, place: Place): Promise<void> {
+async function reconcileWorkers(operation: Operation, place: Place): Promise<string[]> {
   const { zone } = place;
   const workers = await workersOf(operation, place);
   const known = await operation.read['nodes.list']({}, 'listing the nodes in the restored etcd', zone);
@@ -92,9 +97,10 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<voi
     ({ instanceId }) => !gone.includes(instanceId) && !stopped.includes(instanceId),
   );
   const unknown = running.filter(({ instanceId }) => !known.includes(instanceId));
-  await register(operation, zone, running, unknown);
-  await admit(operation, place, patched('restore-admits-all') ? running : unknown);
+  const ready = await register(operation, zone, running, unknown);
+  await admit(operation, place, patched('restore-admits-all') ? ready : unknown);
   if (unknown.length > 0 && patched('restore-places-services')) await placeServices(operation, place);
+  return workers.filter((worker) => !ready.includes(worker)).map(({ machine }) => machine);
 }
 
 /** A node that joined since the backup registers without the labels that let the pods of services run on it. */
@@ -119,12 +125,13 @@ async function workersOf(operation: Operation, place: Place): Promise<Worker[]> 
   return Object.entries(found).map(([machine, instanceId]) => ({ machine, instanceId }));
 }
 
+/** Returns the worker nodes that are ready. */
 async function register(
   operation: Operation,
   zone: string,
   all: readonly Worker[],
   unknown: readonly Worker[],
-): Promise<void> {
+): Promise<readonly Worker[]> {
   const instanceIds = idsOf(unknown).filter((id) => !isExternalHostId(id));
   if (instanceIds.length > 0)
     await operation.mutate['instances.reboot'](
@@ -135,11 +142,27 @@ async function register(
     .filter(({ instanceId }) => isExternalHostId(instanceId))
     .map(({ machine }) => machine);
   const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
-  await operation.waitFor['nodes.ready'](
-    { instanceIds: idsOf(all) },
-    { what, zone, summary: 'waiting for all nodes' },
-  );
+  const [nodes, options] = [{ instanceIds: idsOf(all) }, { what, zone, summary: 'waiting for all nodes' }];
+  if (hosts.length > 0 || !patched('restore-passes-hung-nodes'))
+    return operation.waitFor['nodes.ready'](nodes, options).then(() => all);
+  const giveUpMs = unknown.length > 0 ? REBOOT_MS : RECONNECT_MS;
+  const then = 'the restore continues with the nodes that are ready';
+  return operation.askOnFailure(what, async () => {
+    try {
+      await operation.waitOrThrow['nodes.ready'](nodes, { ...options, giveUpMs, then });
+      return all;
+    } catch (error) {
+      // The borders of all releases name the late instances only in the message.
+      const ready = all.filter(({ instanceId }) => !reasonOf(error).includes(`${instanceId}:`));
+      if (failureType(error) !== 'GaveUp' || ready.length === 0 || ready.length === all.length) throw error;
+      return ready;
+    }
+  });
 }
+
+/** How long a kubelet gets to reach the new API server, and how long if its machine is rebooted first. */
+const RECONNECT_MS = MINUTE;
+const REBOOT_MS = 10 * MINUTE;
 
 /**
  * Sets each worker node's labels and removes its startup taint, as recorded in the zone manifest. Nodes that the restored

@@ -56,7 +56,9 @@ export function planRecovery(
   const machine = planMachineInSlot(manifest.spec, 'director', slot);
   const restored = withOnlyDirector(manifest, machine.name, borders);
   const joins: JoinPlan[] = [];
-  while (joins.length + 1 < manifest.spec.director.count) {
+  // Directors may have joined without a change to the zone file. An even number is left by an unfinished operation.
+  const count = Math.max(manifest.spec.director.count, directors.length - 1 + (directors.length % 2));
+  while (joins.length + 1 < count) {
     const joined = joins.map((join) => join.machine.name);
     joins.push(planJoin(restored, { role: 'director' }, userDataOf, joined));
   }
