@@ -3,6 +3,22 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
+import {
+  findRecoveryDocument,
+  revisionsOfRecoverySet,
+  servicesOfRecoverySet,
+} from '../../domain/backups/recovery-set.ts';
+import { backupFolder } from '../../domain/etcd/backup.ts';
+import {
+  servicesRecordKey,
+  type Generation,
+  type RecordedService,
+} from '../../domain/services/state/record.ts';
+import { restoredServiceRecord } from '../../domain/services/state/restored.ts';
+import { currentRevisions, revisionsKey, type Revision } from '../../domain/services/state/revisions.ts';
+import type { BackupName } from '../cloud/store/backups.ts';
+import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
+import { readActiveZoneState, readServiceRevisions } from '../cloud/store/services.ts';
 
 interface DrillZone {
   readonly bucket: string;
@@ -11,7 +27,56 @@ interface DrillZone {
   readonly operation: string;
 }
 
+interface RestoredServices extends BackupName {
+  /** The generations that the restored cluster runs, by service. */
+  readonly running: Readonly<Record<string, readonly Generation[]>>;
+}
+
+/** The zone's services at the backup and since. Today's records stand in for those that the backup lacks. */
+async function readServicesAtBackup(s3: WorkerAwsClients['s3'], { bucket, zone, backup }: BackupName) {
+  const signal = Context.current().cancellationSignal;
+  const state = await readActiveZoneState(s3, { bucket, zone }, signal);
+  const set = await readRecoverySet(s3, { bucket, folder: backupFolder(zone, backup) }, signal);
+  const hasRecord = set !== undefined && findRecoveryDocument(set, servicesRecordKey(zone)) !== undefined;
+  const revisionsOf = async (service: string): Promise<readonly Revision[]> => {
+    if (hasRecord) return revisionsOfRecoverySet(set, service);
+    const { stored } = await readServiceRevisions(s3, { bucket, key: revisionsKey(zone, service) }, signal);
+    return currentRevisions(state.zoneCreatedAt, stored);
+  };
+  return {
+    state,
+    revisionsOf,
+    records: { ...state.recorded, ...(hasRecord && servicesOfRecoverySet(set).services) },
+  };
+}
+
 export const recoveryQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
+  /** Lists the services that the zone has now, or had at a backup. */
+  'recovery.serviceNames': asActivity('list the services', async (name: BackupName): Promise<string[]> =>
+    Object.keys((await readServicesAtBackup(s3, name)).records),
+  ),
+
+  /** Returns the records that match a restored cluster, with `null` for a service that it does not run. */
+  'recovery.serviceRecords': asActivity(
+    'read the services of the backup',
+    async ({ running, ...name }: RestoredServices): Promise<Record<string, RecordedService | null>> => {
+      const { state, records, revisionsOf } = await readServicesAtBackup(s3, name);
+      const restored: Record<string, RecordedService | null> = {};
+      for (const [service, generations] of Object.entries(running)) {
+        const recorded = generations.length === 0 ? undefined : records[service];
+        restored[service] = recorded
+          ? restoredServiceRecord(state, {
+              service,
+              generations,
+              recorded,
+              revisions: await revisionsOf(service),
+            })
+          : null;
+      }
+      return restored;
+    },
+  ),
+
   /** True if the zone exists, even partly, and is the temporary zone of this drill. */
   'drill.hasZone': asActivity(
     'read the manifest',

@@ -16,17 +16,20 @@ import { withOAuth2ClientVersions } from '../../domain/services/state/registrati
 import {
   currentRevisions,
   revisionsKey,
-  revisionsSchema,
   withRevision,
   type Revision,
   type Revisions,
 } from '../../domain/services/state/revisions.ts';
 import { servicesKey, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
-import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readObject, writeIfUnchanged } from '../cloud/store/objects.ts';
+import { writeIfUnchanged } from '../cloud/store/objects.ts';
 import { planStore } from '../cloud/store/plans.ts';
-import { readActiveZoneState, readZoneServices, type ZoneServicesLocation } from '../cloud/store/services.ts';
+import {
+  readActiveZoneState,
+  readServiceRevisions,
+  readZoneServices,
+  type ZoneServicesLocation,
+} from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface ServicesRecordUpdate extends ZoneServicesLocation {
@@ -111,8 +114,7 @@ async function addRevision(
   { spec, version, actor, reason, operation, at }: Omit<Revision, 'revision'>,
 ): Promise<void> {
   const key = { bucket, key: revisionsKey(zone, service) };
-  const found = await readObject(s3, key, Context.current().cancellationSignal, MAX_REVISIONS_BYTES);
-  const stored = found && parseStoredJsonText(revisionsSchema, found.text, `revisions "${key.key}"`);
+  const { stored, etag } = await readServiceRevisions(s3, key, Context.current().cancellationSignal);
   const before = currentRevisions(zoneCreatedAt, stored);
   const revisions = withRevision(before, { spec, version, actor, reason, operation, at });
   if (revisions === before) return;
@@ -120,12 +122,9 @@ async function addRevision(
     s3,
     key,
     { ...stored, format: 1, zoneCreatedAt, revisions: [...revisions] } satisfies Revisions,
-    found?.etag,
+    etag,
   );
 }
-
-/** Size limit of a service's revision history: enough for thirty specs of several kilobytes each. */
-const MAX_REVISIONS_BYTES = 4 * 1_048_576;
 
 const applyChanges = (
   services: ServicesRecord['services'],

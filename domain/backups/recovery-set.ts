@@ -10,6 +10,12 @@ import { servicesRecordKey, servicesRecordSchema, type ServicesRecord } from '..
 import { parseStoredJsonText } from '../store/formats.ts';
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../zone/state/manifest.ts';
 import { backupKeys, backupOriginSchema } from '../etcd/backup.ts';
+import {
+  currentRevisions,
+  revisionsKey,
+  revisionsSchema,
+  type Revision,
+} from '../services/state/revisions.ts';
 
 export const RECOVERY_SET_FORMAT = 1;
 
@@ -80,6 +86,14 @@ export function servicesOfRecoverySet(set: RecoverySet): ServicesRecord {
   const document = findRecoveryDocument(set, key);
   const record = document && parseStoredJsonText(servicesRecordSchema, document.text, describe(set, key));
   return currentServicesRecord({ zone: set.zone, createdAt: set.zoneCreatedAt }, record);
+}
+
+/** A service's revisions at the time of the backup. */
+export function revisionsOfRecoverySet(set: RecoverySet, service: string): readonly Revision[] {
+  const key = revisionsKey(set.zone, service);
+  const document = findRecoveryDocument(set, key);
+  const stored = document && parseStoredJsonText(revisionsSchema, document.text, describe(set, key));
+  return currentRevisions(set.zoneCreatedAt, stored);
 }
 
 /**

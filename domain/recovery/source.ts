@@ -1,8 +1,13 @@
 /** Reads what a new zone is built from: a backup, its recovery set, and the secrets that its services name. */
 import { ZonewrightError } from '../errors.ts';
 import { isProven, readBackups, type Backup, type BackupStore } from '../etcd/catalogue.ts';
-import { manifestOfRecoverySet, servicesOfRecoverySet, type RecoverySet } from '../backups/recovery-set.ts';
-import { recordedServiceSpecs } from '../services/plan/zone-state.ts';
+import {
+  manifestOfRecoverySet,
+  revisionsOfRecoverySet,
+  servicesOfRecoverySet,
+  type RecoverySet,
+} from '../backups/recovery-set.ts';
+import { committedSpecOf } from '../services/state/restored.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { secretNamesUsedByMetricGates } from '../services/state/gate-secrets.ts';
 import {
@@ -29,7 +34,7 @@ export interface RecoverySourceName {
 export interface RecoverySource {
   readonly backup: Backup;
   readonly set: RecoverySet;
-  /** The source zone's manifest and services when the backup was taken. */
+  /** The source zone's manifest and last committed services when the backup was taken. */
   readonly manifest: ZoneManifest;
   readonly services: ServicesSpec;
   /** The versions of the secrets that the zone store has now. A secret that it lacks is absent. */
@@ -49,7 +54,12 @@ export async function readRecoverySource(
       backup.backup,
       `it has no recovery set, because a release before 0.3.0 took it. Only "zonewright etcd restore ${zone}" can use it; take a new backup with "zonewright etcd backup ${zone}"`,
     );
-  const services = recordedServiceSpecs({ recorded: servicesOfRecoverySet(set).services });
+  const services = Object.fromEntries(
+    Object.entries(servicesOfRecoverySet(set).services).map(([service, recorded]) => [
+      service,
+      committedSpecOf(recorded, revisionsOfRecoverySet(set, service)).spec,
+    ]),
+  );
   const specs = Object.values(services);
   const names = [
     ...specs.flatMap((spec) => (spec.secrets ?? []).map((secret) => secret.name)),

@@ -255,3 +255,13 @@ decisionTable({ type, world: withVolumes, input, isAlone: true }, [
     },
   },
 ]);
+
+const grown = zoneOf(3);
+grown.manifest = { ...grown.manifest, spec: zoneOf(1).manifest.spec };
+decisionTable({ type, world: losing(grown, ...instances(...DIRECTORS)), input }, [
+  {
+    when: 'two directors had joined a zone whose file asks for one: it has three again',
+    then: 'done',
+    left: [...instances(...DIRECTORS), ...memberships(0, 1)].toSorted(),
+  },
+]);

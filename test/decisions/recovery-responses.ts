@@ -10,7 +10,7 @@ import { manifestOf, zoneStore } from './zone-store.ts';
 const nothing = (): undefined => undefined;
 
 type RecoveryActivity =
-  | `recovery.${'pin' | 'unpin' | 'services'}`
+  | `recovery.${'pin' | 'unpin' | 'services' | 'serviceNames' | 'serviceRecords'}`
   | 'drill.hasZone'
   | 'recovery.keyOpens'
   | 'secrets.open'
@@ -19,6 +19,9 @@ type RecoveryActivity =
 export const recoveryResponses: Pick<Responses, RecoveryActivity> = {
   'recovery.pin': nothing,
   'recovery.unpin': nothing,
+  'recovery.serviceNames': (_backup, world) => Object.keys(world.services),
+  'recovery.serviceRecords': ({ running }, world) =>
+    Object.fromEntries(Object.keys(running).map((service) => [service, world.services[service]])),
   'recovery.services': (_plan, world) => zoneStore['services.copy']({ bucket: '', from: '', to: '' }, world),
   'drill.hasZone': ({ operation }, { successor }) =>
     successor?.manifest?.facts?.drill?.operation === operation && successor.manifest.state !== 'destroyed',

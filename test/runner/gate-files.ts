@@ -110,6 +110,7 @@ export const GATE_FILES = {
     'test/zone/nodes.test.ts': 5,
     'test/zone/directors.test.ts': 3.6,
     'test/zone/etcd-restore.test.ts': 2.3,
+    'test/zone/restore-services.test.ts': 6,
     'test/zone/disturbed.test.ts': 12,
   },
   // These need a zone with other settings, or damage their zone for good.

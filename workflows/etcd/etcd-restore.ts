@@ -8,7 +8,8 @@
  * 5. Launch a new director, stop the old ones, and copy the snapshot for the new one. Undo: delete both, and start the old
  *    directors again.
  * 6. Check the zone's health, re-register its nodes and refill service discovery. Delete the snapshot copy.
- * 7. Commit point: terminate the old directors and delete their resources.
+ * 7. Commit point: terminate the old directors and delete their resources. Record the services that now run, and return
+ *    those that were being rolled to their last committed version.
  * 8. Join more directors, as NodeJoin does, until the zone has as many as before.
  * 9. Encrypt the restored Secrets, if the zone turned encryption on after it was created.
  */
@@ -37,6 +38,7 @@ import { deleteOldDirectors, freeSlotOfNewDirector, withoutNeedlessStops } from 
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
 import { assertRestorePossible, pinForRestore, takeSafetyBackup } from './restore-safety.ts';
+import { endInterruptedRolls, recordRestoredServices } from './restore-services.ts';
 
 export interface EtcdRestoreResult {
   readonly zone: string;
@@ -135,8 +137,12 @@ async function restoreOnNewDirector(
   exemptBackupFromRollback(operation);
   await deleteSnapshotCopy(operation);
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
-  await deleteOldDirectors(operation, input, plan, manifest);
+  const source = { bucket: input.bucket, zone, backup: plan.backup };
+  const halfRolled = await deleteOldDirectors(operation, input, plan, manifest, () =>
+    recordRestoredServices(operation, source),
+  );
   if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
+  await endInterruptedRolls(operation, source, halfRolled);
   return {
     zone,
     backup: plan.backup,

@@ -165,13 +165,18 @@ function replaceDisplacedAfterRollback(
   });
 }
 
-/** The commit point: deletes the old directors' instances, their other resources and the files that they uploaded. */
-export async function deleteOldDirectors(
+/**
+ * The commit point: deletes the old directors' instances, their other resources and the files that they uploaded.
+ *
+ * @param first runs before that, and an abort waits for it too
+ */
+export async function deleteOldDirectors<T>(
   operation: Operation,
   place: Place,
   { old, recovery }: RestorePlan,
   manifest: ManifestEditor,
-): Promise<void> {
+  first: () => Promise<T>,
+): Promise<T> {
   const machines = (recovery?.directors ?? [old]).map(({ machine }) => machine);
   const partsByMachine: (readonly ManifestEntry[])[] = [];
   for (const machine of machines) {
@@ -181,10 +186,12 @@ export async function deleteOldDirectors(
   }
   const parts = partsByMachine.flat();
   const reason = machines.length === 1 ? COMMIT_REASON : COMMIT_REASON_FOR_SEVERAL;
-  await operation.passCommitPoint(reason, async () => {
+  return operation.passCommitPoint(reason, async () => {
+    const result = await first();
     await deleteResources(operation, place, machines.join(', '), parts);
     await manifest.forget(parts.map(({ step }) => step));
     for (const own of partsByMachine) await deleteMachineFilesFromStore(operation, place.zone, own);
+    return result;
   });
 }
 

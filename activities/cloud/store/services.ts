@@ -13,6 +13,7 @@ import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/
 import { manifestKey } from '../../../domain/zone/state/manifest.ts';
 import { readManifestOrThrow } from './manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
+import { revisionsSchema, type Revisions } from '../../../domain/services/state/revisions.ts';
 
 export interface ZoneServicesLocation {
   readonly bucket: string;
@@ -63,4 +64,20 @@ export async function readServicesSpecOrThrow(
     return parse(servicesSchema, JSON.parse(found.text), `"${key}"`);
   const reason = found === undefined ? 'the object does not exist' : 'the content does not match its digest';
   throw new ZonewrightError('InvalidInput', `Cannot read services "${bucket}/${key}": ${reason}`);
+}
+
+/** Size limit of a service's revision history: enough for thirty specs of several kilobytes each. */
+const MAX_REVISIONS_BYTES = 4 * 1_048_576;
+
+export async function readServiceRevisions(
+  s3: S3Client,
+  location: { readonly bucket: string; readonly key: string },
+  signal: AbortSignal,
+): Promise<{ readonly stored?: Revisions; readonly etag?: string }> {
+  const found = await readObject(s3, location, signal, MAX_REVISIONS_BYTES);
+  if (found === undefined) return {};
+  return {
+    stored: parseStoredJsonText(revisionsSchema, found.text, `revisions "${location.key}"`),
+    etag: found.etag,
+  };
 }

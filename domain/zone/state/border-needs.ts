@@ -99,6 +99,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
       'nodes.ready',
       'restored.add',
       'restored.forget',
+      'services.look',
       'services.projected',
     ],
     optional: [...ENCRYPTING_SECRETS, ...ROTATING],

@@ -1,0 +1,95 @@
+/** Makes the records and routes of a zone's services follow its restored cluster. */
+import { patched } from '@temporalio/workflow';
+import type { BackupName } from '../../activities/cloud/store/backups.ts';
+import { chunksOf } from '../../domain/pagination.ts';
+import { generationsOf, type RecordedService } from '../../domain/services/state/record.ts';
+import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
+import { readRecordedServices } from '../manifest/services.ts';
+import { runChildOperation } from '../runtime/child-operations.ts';
+import type { Operation } from '../runtime/operation.ts';
+
+/** Patch id. Older runs leave the records as they were before the restore. */
+const RECORDS_FOLLOW = 'restore-updates-services';
+
+const BATCH = 10;
+
+/** Has no undo. Returns the services that were being rolled when the backup was taken. */
+export async function recordRestoredServices(operation: Operation, source: BackupName): Promise<string[]> {
+  if (!patched(RECORDS_FOLLOW)) return [];
+  const names = await operation.read['recovery.serviceNames'](source, 'listing the services of the backup');
+  const all: [string, RecordedService | null][] = [];
+  for (const batch of chunksOf(names, BATCH))
+    all.push(...Object.entries(await recordBatch(operation, source, batch)));
+  // Removals come first, because they can free a port or a host name.
+  for (const [service, one] of all)
+    if (one === null)
+      await operation.mutate['service.undefine'](
+        { service },
+        `removing ${service} from the routers`,
+        source.zone,
+      );
+  await applyMissedChangesToEtcd(operation, source.zone, 'add', {
+    step: 'services/definitions',
+    kind: 'service-definition',
+    summary: 'routing to the restored services',
+    plans: all.flatMap(([service, one]) => (one ? { service, definition: one.definition } : [])),
+  });
+  await applyMissedChangesToEtcd(operation, source.zone, 'add', {
+    step: 'services/placements',
+    kind: 'service-placement',
+    summary: 'placing the restored services',
+    plans: all.flatMap(([service, one]) => (one?.placement ? { service, placement: one.placement } : [])),
+  });
+  return all.flatMap(([service, one]) => (one && one.generations.length > 1 ? service : []));
+}
+
+async function recordBatch(
+  operation: Operation,
+  source: BackupName,
+  names: readonly string[],
+): Promise<Readonly<Record<string, RecordedService | null>>> {
+  const [{ bucket, zone, backup }, at] = [source, new Date().toISOString()];
+  const found = await operation.read['services.look'](
+    { services: names },
+    'describing the restored services',
+    zone,
+  );
+  const running = Object.fromEntries(
+    Object.entries(found).map(([service, { generations }]) => [service, generationsOf(generations)]),
+  );
+  const records = await operation.read['recovery.serviceRecords'](
+    { ...source, running },
+    'reading the services of the backup',
+  );
+  const services = Object.fromEntries(
+    Object.entries(records).map(([service, one]) => [
+      service,
+      one && { ...one, operation: operation.id, at },
+    ]),
+  );
+  const { actor, actorName = actor } = operation.input;
+  const revisedBy = { actor: actorName, reason: `restored from ${backup}` };
+  await operation.mutate['services.note'](
+    { bucket, zone, at, services, revisedBy },
+    'recording the restored services',
+  );
+  return services;
+}
+
+/** Returns half-rolled services to their last committed version. */
+export async function endInterruptedRolls(
+  operation: Operation,
+  { bucket, zone }: BackupName,
+  services: readonly string[],
+): Promise<void> {
+  const recorded = await readRecordedServices(operation, { bucket, zone }, services);
+  for (const [service, { spec }] of Object.entries(recorded))
+    await operation.skippable(`returning ${service} to one version`, () =>
+      runChildOperation(operation, {
+        type: 'RollingServiceUpdate',
+        id: `restore-service-${service}-${zone}`,
+        what: `return ${service} to its last committed version`,
+        input: { zone, bucket, service, spec, options: { soakSeconds: 0, skipGate: true } },
+      }),
+    );
+}
