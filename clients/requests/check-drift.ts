@@ -2,13 +2,16 @@ import { driftText } from '../../domain/zone/operations/drift.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
+import { findMissingAutomation } from '../schedules/missing.ts';
 
 /** Plans a comparison of a zone's AWS resources with its manifest. @throws {ClientError} unless the zone is active */
 export async function prepareCheckDrift(
-  { context }: RequestDependencies,
+  { context, temporal }: RequestDependencies,
   name: string,
 ): Promise<OperationRequest<'CheckDrift'>> {
-  const { zone, environment, domain } = await findActiveZone(name, context);
+  const manifest = await findActiveZone(name, context);
+  const { zone, environment, domain } = manifest;
+  const { warnings } = await findMissingAutomation(temporal, manifest);
   return operationRequest({
     type: 'CheckDrift',
     id: `drift-${zone}`,
@@ -17,6 +20,6 @@ export async function prepareCheckDrift(
     document: { zone },
     hash: 'compare',
     input: { zone, environment, bucket: context.store.bucket },
-    done: driftText,
+    done: (drift) => [driftText(drift), ...warnings.map((text) => `warning: ${text}`)].join('\n'),
   });
 }

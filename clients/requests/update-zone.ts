@@ -32,6 +32,7 @@ import { prepareSettingsUpdate, type PreparedSettings, type SettingsOptions } fr
 import { settingsPlanLines } from './update-settings-text.ts';
 import { assertEtcdQuotaApplies } from './etcd-quota.ts';
 import { assertImageVersionsFit, assertVersionCanChange, findRemovedApiUses } from './kubernetes-upgrade.ts';
+import { findMissingAutomation } from '../schedules/missing.ts';
 
 export interface UpdateOptions extends SettingsOptions {
   /** Also move to the image that the zone's recipe currently builds. */
@@ -68,6 +69,8 @@ export async function prepareUpdateZone(
     { ...options, keepsImage },
   );
   const { spec } = settings;
+  const { missing, warnings } = await findMissingAutomation(sources.temporal, manifest);
+  const wanted = { ...settings.request, spec, ...(missing.length > 0 && { missing }) };
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
     const found =
@@ -79,8 +82,7 @@ export async function prepareUpdateZone(
             securityUpdates,
           });
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
-    const planned = (id: string) =>
-      planUpdate(manifest, { ...settings.request, spec, imageId: id }, nodeUserData);
+    const planned = (id: string) => planUpdate(manifest, { ...wanted, imageId: id }, nodeUserData);
     const update = planned(imageId);
     if (found !== undefined) await assertImageVersionsFit(aws, manifest, { spec, imageId }, found.bake);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
@@ -102,14 +104,11 @@ export async function prepareUpdateZone(
       await uploadRecipeForExternalHosts(context, spec, found?.bake);
     };
     const request = (id: string, plan = planned(id)) =>
-      requestOf(
-        manifest,
-        { ...settings.request, spec, imageId: id },
-        plan,
-        context.store.bucket,
-        consequences,
-        { ...settings, provide },
-      );
+      requestOf(manifest, { ...wanted, imageId: id }, plan, context.store.bucket, consequences, {
+        ...settings,
+        provide,
+        notes: [...settings.notes, ...warnings.map((text) => `note: ${text}`)],
+      });
     const initial = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return initial;
     const bake = buildBakeOperationRequest(sources, found.bake);

@@ -5,19 +5,22 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listZoneBackups } from '../etcd/backups.ts';
+import { findMissingAutomation } from './missing.ts';
 
-/** The backup warnings of `zone health`. Never rejects, because the rest of the report is useful without them. */
+/** The warnings of `zone health` about backups and the watch. Never rejects, because the rest of the report is useful without them. */
 export async function readBackupWarnings(
   client: Client,
   context: ZonewrightContext,
   manifest: ZoneManifest,
 ): Promise<string[]> {
+  const { missing, warnings } = await findMissingAutomation(() => Promise.resolve(client), manifest);
+  if (missing.includes('backup schedule')) return [...warnings];
   try {
     const [schedule, backups] = await Promise.all([
       findSchedule(client.schedule, backupScheduleId(manifest.zone)),
       listZoneBackups(context, manifest.zone),
     ]);
-    return backupWarnings(manifest, schedule, backups, Date.now());
+    return [...warnings, ...backupWarnings(manifest, schedule, backups, Date.now())];
   } catch (error) {
     return [`cannot check the backups of ${manifest.zone}: ${reasonOf(error)}`];
   }

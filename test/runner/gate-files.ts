@@ -111,6 +111,7 @@ export const GATE_FILES = {
     'test/zone/directors.test.ts': 3.6,
     'test/zone/etcd-restore.test.ts': 2.3,
     'test/zone/restore-services.test.ts': 6,
+    'test/zone/missing-automation.test.ts': 0.5,
     'test/zone/disturbed.test.ts': 12,
   },
   // These need a zone with other settings, or damage their zone for good.

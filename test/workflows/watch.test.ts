@@ -185,6 +185,12 @@ suite('the zone watch', () => {
     assert.deepEqual((await says(({ off }) => off.length === 2)).done, []);
   });
 
+  test('asks again once its question has expired', async (t) => {
+    const asked = { asked: 'i-worker-0', askedAt: Date.now() - HOUR - 117_000 };
+    await watch(t, 'zone13', asked, { off: ['worker-0', 'worker-1'] });
+    assert.match((await inputOf('replace-zone13-worker-0')).doubt ?? '', /^2 of 4 machines are off/);
+  });
+
   test('reports a second machine while the first is replaced, and replaces one at a time', async (t) => {
     const { said: reported, says } = await watch(t, 'zone06', { most: 3 });
     reported.off = ['director-0'];

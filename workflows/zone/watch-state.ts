@@ -21,6 +21,7 @@ const watchInput = autoReplaceRulesSchema.extend({
   failed: z.record(z.string(), z.string()).default({}),
   /** The instance whose replacement users have been asked to approve. */
   asked: z.string().optional(),
+  askedAt: z.number().optional(),
   /** The lost director for which the watch last started a restore, and when. */
   restored: z.strictObject({ instanceId: z.string(), at: z.iso.datetime() }).optional(),
   /** Time of the last drift check, in milliseconds since the epoch. */

@@ -21,7 +21,7 @@ import {
   upsertSearchAttributes,
 } from '@temporalio/workflow';
 import { rewordForDisplay } from '../../domain/display-text.ts';
-import { DAY, HOUR } from '../../domain/durations.ts';
+import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -93,6 +93,8 @@ async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined>
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
     if (judged.ask !== undefined)
       state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''), seen);
+    if (judged.ask !== undefined && patched(KEEPS_ASKING))
+      judged = { ...judged, againMs: untilNextQuestionMs(state) || 1 };
     state = await checkDriftWhenDue(state);
   }
   return state;
@@ -260,7 +262,8 @@ export async function replaceFailedMachine(
 }
 
 /**
- * Starts a replacement or restore that waits for a user's approval, at most once per instance. A failure to start it is ignored,
+ * Starts a replacement or restore that waits for a user's approval, and again each time that its question has expired.
+ * A failure to start it is ignored,
  * because a replacement with the same workflow id might already be running.
  */
 async function requestApproval(
@@ -269,11 +272,19 @@ async function requestApproval(
   doubt: string,
   loss: Loss,
 ): Promise<ZoneWatchState> {
-  if (state.asked === off.instanceId) return state;
+  if (state.asked === off.instanceId && (untilNextQuestionMs(state) > 0 || !patched(KEEPS_ASKING)))
+    return state;
   const { type, options, remembered } = repairOf(state, off, loss, doubt);
   await startChild(type, options).catch(activityFailureReason);
-  return { ...state, ...remembered, asked: off.instanceId };
+  return { ...state, ...remembered, asked: off.instanceId, askedAt: Date.now() };
 }
+
+/** Patch id. Older runs ask once about a machine. */
+const KEEPS_ASKING = 'watch-keeps-asking';
+
+/** The question is open for an hour, and its operation needs a moment to end. */
+const untilNextQuestionMs = ({ askedAt = 0 }: ZoneWatchState): number =>
+  Math.max(0, askedAt + HOUR + 2 * MINUTE - Date.now());
 
 /** Starts a drift check once a day. Drift fails that operation, which triggers a notification. */
 async function checkDriftWhenDue(state: ZoneWatchState): Promise<ZoneWatchState> {

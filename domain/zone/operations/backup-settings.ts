@@ -3,41 +3,49 @@ import { DEFAULT_RETENTION, RETENTION_RULES, type Retention } from '../../etcd/r
 import { isEqualJson } from '../../hash.ts';
 import { cadenceText, type Cadence } from '../../schedules.ts';
 import { cadenceOf, type BackupsSpec, type DrillSpec } from '../spec/backups.ts';
+import type { Automation } from './settings-request.ts';
 
 /** The `backups` section before and after a change. Either is absent if that zone file has none. */
 export interface BackupsChange {
   readonly before?: BackupsSpec | undefined;
   readonly after?: BackupsSpec | undefined;
+  /** These schedules are set even if their settings are unchanged. */
+  readonly missing?: readonly Automation[];
 }
 
-/** Returns `undefined` if the section is unchanged. */
-export const diffBackups = (
+/** Returns `undefined` if the section is unchanged and its schedules exist. */
+export function diffBackups(
   before: BackupsSpec | undefined,
   after: BackupsSpec | undefined,
-): BackupsChange | undefined => (isEqualJson(before ?? null, after ?? null) ? undefined : { before, after });
+  missing: readonly Automation[] = [],
+): BackupsChange | undefined {
+  if (missing.some((what) => what !== 'watch')) return { before, after, missing };
+  return isEqualJson(before ?? null, after ?? null) ? undefined : { before, after };
+}
 
 /** The new cadence of the backup schedule: `null` if the schedule is deleted, `undefined` if it is unchanged. */
-export function changedCadence({ before, after }: BackupsChange): Cadence | null | undefined {
+export function changedCadence({ before, after, missing }: BackupsChange): Cadence | null | undefined {
   const [was, is] = [before ? cadenceOf(before) : null, after ? cadenceOf(after) : null];
-  return isEqualJson(was, is) ? undefined : is;
+  return isEqualJson(was, is) && !missing?.includes('backup schedule') ? undefined : is;
 }
 
 /** The new settings of the drill schedule: `null` if the schedule is deleted, `undefined` if it is unchanged. */
-export function changedDrill({ before, after }: BackupsChange): DrillSpec | null | undefined {
+export function changedDrill({ before, after, missing }: BackupsChange): DrillSpec | null | undefined {
   const [was, is] = [before?.drill ?? null, after?.drill ?? null];
-  return isEqualJson(was, is) ? undefined : is;
+  return isEqualJson(was, is) && !missing?.includes('drill schedule') ? undefined : is;
 }
 
 /**
  * The retention rules to set. A rule that was deleted from the file returns to its default. A rule that the file never
  * had is left alone, because `etcd backup --keep-…` may have set it.
  */
-export const changedRules = ({ before, after }: BackupsChange): Partial<Retention> =>
+export const changedRules = ({ before, after, missing }: BackupsChange): Partial<Retention> =>
   Object.fromEntries(
-    RETENTION_RULES.filter((rule) => before?.keep?.[rule] !== after?.keep?.[rule]).map((rule) => [
-      rule,
-      after?.keep?.[rule] ?? DEFAULT_RETENTION[rule] ?? 0,
-    ]),
+    RETENTION_RULES.filter(
+      (rule) =>
+        before?.keep?.[rule] !== after?.keep?.[rule] ||
+        (missing?.includes('backup schedule') && after?.keep?.[rule] !== undefined),
+    ).map((rule) => [rule, after?.keep?.[rule] ?? DEFAULT_RETENTION[rule] ?? 0]),
   );
 
 /** Describes a change for a plan, one line each for the schedules and the retention rules. */

@@ -287,7 +287,7 @@ export interface ZoneUpdatePlanSummary extends Pick<
  */
 export function planUpdate(
   manifest: ZoneManifest,
-  { spec: given, imageId, ...request }: UpdateRequest,
+  { spec: given, imageId, missing, ...request }: UpdateRequest,
   userDataOf: RenderUserData,
 ): UpdatePlan {
   assertZoneActive(manifest);
@@ -323,11 +323,12 @@ export function planUpdate(
   const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   assertBordersReconnectFirst(next, moves, labels.length > 0);
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
-  const isWatchUnchanged = isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
+  const isWatchUnchanged =
+    !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
-  const backups = diffBackups(manifest.spec.backups, spec.backups);
+  const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
   const hash = sha256Hex(
-    canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption, settings }),
+    canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption, settings, missing }),
   );
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);

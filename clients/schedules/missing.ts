@@ -1,0 +1,46 @@
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { drillId } from '../../domain/etcd/drill-settings.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
+import type { Automation } from '../../domain/zone/operations/settings-request.ts';
+import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+
+interface MissingAutomation {
+  readonly missing: Automation[];
+  readonly warnings: readonly string[];
+}
+
+/** Finds the schedules and the watch that a zone's file asks for and Temporal lacks. A failure becomes a warning. */
+export async function findMissingAutomation(
+  temporal: () => Promise<Client>,
+  { zone, spec: { backups, selfReplace } }: ZoneManifest,
+): Promise<MissingAutomation> {
+  const lacks = async (id: string): Promise<boolean> =>
+    !(await findSchedule((await temporal()).schedule, id));
+  const missing: Automation[] = [];
+  try {
+    if (backups && (await lacks(backupScheduleId(zone)))) missing.push('backup schedule');
+    if (backups?.drill && (await lacks(drillId(zone)))) missing.push('drill schedule');
+    if (selfReplace && !(await isRunning(await temporal(), zoneWatchWorkflowId(zone)))) missing.push('watch');
+  } catch (error) {
+    return {
+      missing: [],
+      warnings: [`cannot check the schedules and the watch of ${zone}: ${reasonOf(error)}`],
+    };
+  }
+  const warnings = missing.map(
+    (what) =>
+      `${zone} has no ${what}, although its zone file asks for one; "zonewright zone update" brings it back`,
+  );
+  return { missing, warnings };
+}
+
+async function isRunning(client: Client, workflowId: string): Promise<boolean> {
+  try {
+    return (await client.workflow.getHandle(workflowId).describe()).status.name === 'RUNNING';
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+}
