@@ -57,6 +57,14 @@ export interface Interruption {
   readonly by: (held: () => number, workflowId: string) => Promise<readonly string[]>;
 }
 
+/** A call that fails once. */
+export interface Fault {
+  readonly call: string;
+  /** Which occurrence of the call, from 1. */
+  readonly nth: number;
+  readonly when: 'before its effect' | 'after its effect';
+}
+
 /** The fake cloud of one operation: its resources, scripted responses and a log of all calls. */
 export class Cloud {
   readonly world: World;
@@ -66,6 +74,7 @@ export class Cloud {
   readonly calls: string[] = [];
   /** The calls that are mutations. */
   readonly changes: string[] = [];
+  faults: readonly Fault[] = [];
   readonly #script: Readonly<Record<string, unknown>>;
   readonly #interruption: Interruption | undefined;
   #stop: Promise<readonly string[]> | undefined;
@@ -87,6 +96,10 @@ export class Cloud {
   readonly perform = asActivity('act', async (activity: string, input: unknown): Promise<unknown> => {
     const call = callOf(activity, input);
     this.calls.push(call);
+    const fault = this.faults.find(
+      (one) => one.call === call && one.nth === this.calls.filter((other) => other === call).length,
+    );
+    if (fault?.when === 'before its effect') fails('CloudRefused').throw();
     if (isHandlerCall(activity) || 'lease' in (input as object)) this.changes.push(call);
     const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
     if (this.#interruption?.during === call)
@@ -95,6 +108,7 @@ export class Cloud {
     const reply = await (this.#reply(call, input) ?? this.#reply(activity, input));
     if (reply instanceof Failing) reply.throw();
     const usual = await this.#usual(activity, input, this.#worldOf(workflowId));
+    if (fault) fails('CloudRefused').throw();
     const isPartial = typeof usual === 'object' && !Array.isArray(usual);
     return reply === undefined || reply === DEFAULT_REPLY
       ? usual

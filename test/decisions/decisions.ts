@@ -2,13 +2,14 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations, type OperationType, type StartInput } from '../../domain/operations.ts';
-import type { Kind } from '../../domain/resources/index.ts';
 import type { ZoneState } from '../../domain/zone/state/manifest.ts';
-import type { Script } from './cloud.ts';
+import type { Fault, Script } from './cloud.ts';
 import { assertKnownQuestion, questionName } from './questions.ts';
 import type { Run } from './run.ts';
 import { Server } from './server.ts';
-import { isInCluster, type World } from './world.ts';
+import type { World } from './world.ts';
+import { assertManifestMatches, stepsOf, without } from './invariants.ts';
+import { sweep } from './sweep.ts';
 
 /** One row of a decision table: a situation, and the expected outcome of the operation. */
 export interface Case<T extends OperationType = OperationType> {
@@ -16,6 +17,7 @@ export interface Case<T extends OperationType = OperationType> {
   readonly input?: Partial<StartInput<T>>;
   /** Overrides of the default activity responses. */
   readonly answers?: Script;
+  readonly faults?: readonly Fault[];
   /** The expected questions in order, each with the user's choice. By default, the plan is approved. */
   readonly asks?: Readonly<Record<string, string>>;
   /** Must match the text of the last question. */
@@ -68,6 +70,8 @@ export function decisionTable<T extends OperationType>(setting: Setting<T>, case
       test(`${one.then === 'done' ? 'succeeds' : `fails with ${one.then}`} when ${one.when}`, async () =>
         assertOutcome(one, setting, await startCase(setting, one)));
   });
+  const usual = cases.find(({ then, aborted, cancelled }) => then === 'done' && !aborted && !cancelled);
+  if (usual) sweep(setting, usual, (one) => startCase(setting, one));
 }
 
 const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {
@@ -76,6 +80,7 @@ const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, 
   return server.start({
     type,
     answers,
+    faults: one.faults,
     world: world.copy(),
     choices: { approve: 'approve', ...asks },
     input: { ...locationOf(type), ...input, ...one.input },
@@ -125,31 +130,4 @@ async function assertOutcome<T extends OperationType>(
     );
   assertManifestMatches(world, one.then === 'done' || one.gone === undefined);
   await one.check?.(run);
-}
-
-const stepsOf = ({ things }: Pick<World, 'things'>): string[] =>
-  things.map(({ owner }) => owner.step).toSorted();
-const without = (some: readonly string[], others: readonly string[]): string[] =>
-  some.filter((step) => !others.includes(step));
-
-/** Kinds that no manifest lists: temporary resources, those of services and those shared between zones. */
-const UNLISTED =
-  /^(delegation-set|environment-names|service|disruption|node-cordon|node-labels|node-withdrawal|node-out|instance-halt|snapshot|etcd-backup)/;
-
-/**
- * The manifest must list every existing resource, however the operation ended; an unlisted one would never be
- * deleted. After an incomplete operation, it may also list resources that are already gone.
- */
-function assertManifestMatches({ manifest, things }: World, hasEnded: boolean): void {
-  if (manifest === undefined) return;
-  // The in-cluster resources of a zone that is being destroyed disappear with its directors.
-  const isListed = (kind: Kind) =>
-    !UNLISTED.test(kind) && !(manifest.state === 'destroying' && isInCluster(kind));
-  const parts = stepsOf({ things: things.filter(({ kind }) => isListed(kind)) });
-  const made = manifest.made
-    .filter(({ kind }) => isListed(kind))
-    .map(({ step }) => step)
-    .toSorted();
-  assert.deepEqual(without(parts, made), [], 'not in the manifest');
-  if (hasEnded) assert.deepEqual(without(made, parts), [], 'in the manifest, but gone');
 }

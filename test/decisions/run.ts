@@ -3,7 +3,7 @@ import protos from '@temporalio/proto';
 import type { Explanation, OperationQuestion } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
-import { Cloud, type Script } from './cloud.ts';
+import { Cloud, type Fault, type Script } from './cloud.ts';
 import { questionName } from './questions.ts';
 import type { World } from './world.ts';
 
@@ -13,6 +13,7 @@ const SHORTEST_QUESTION_MS = 15 * 60_000;
 
 /** Leaves a question unanswered, so that its default applies at the deadline. */
 export const NO_ANSWER = 'nobody answers';
+export const IF_OFFERED_RETRY = 'retry, if offered';
 /** The user's choice for each question. */
 export type Choices = Readonly<Record<string, string>>;
 
@@ -22,6 +23,7 @@ export interface Operation {
   readonly world: World;
   readonly answers?: Script | undefined;
   readonly choices?: Choices;
+  readonly faults?: readonly Fault[] | undefined;
   /** Aborts or cancels the operation during a call. */
   readonly interrupted?: { readonly during: string; readonly by: 'abort' | 'cancel' } | undefined;
 }
@@ -40,12 +42,13 @@ export class Run {
   constructor(
     handle: WorkflowHandle,
     handleOf: (workflowId: string) => WorkflowHandle,
-    { world, answers = {}, choices = {}, interrupted }: Operation,
+    { world, answers = {}, choices = {}, faults = [], interrupted }: Operation,
   ) {
     this.handle = handle;
     this.#handleOf = handleOf;
     const interruption = interrupted && { during: interrupted.during, by: this.#stopper(interrupted.by) };
     this.cloud = new Cloud(world, answers, interruption);
+    this.cloud.faults = faults;
     this.#choices = new Map(Object.entries(choices).filter(([, choice]) => choice !== NO_ANSWER));
   }
 
@@ -83,11 +86,13 @@ export class Run {
 
   async #answer(): Promise<void> {
     const { memo, status } = await this.handle.describe();
-    const { question: { id: question = '' } = {} } = (memo?.['explain'] ?? {}) as Partial<Explanation>;
+    const { question: { id: question = '', choices = [] } = {} } = (memo?.['explain'] ??
+      {}) as Partial<Explanation>;
     const choice = this.#choices.get(questionName(question));
     if (status.name !== 'RUNNING' || choice === undefined) return;
     this.#choices.delete(questionName(question));
-    await this.control('decide', { question, choice });
+    if (choice === IF_OFFERED_RETRY && !choices.includes('retry')) return;
+    await this.control('decide', { question, choice: choice === IF_OFFERED_RETRY ? 'retry' : choice });
   }
 
   /** Every explanation that the operation published, read from its history so that none is missed. */

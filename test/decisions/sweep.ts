@@ -1,0 +1,81 @@
+/** Disturbs a successful operation at each of its calls in turn, and checks the invariants after every run. */
+import assert from 'node:assert/strict';
+import { basename } from 'node:path';
+import { test } from 'node:test';
+import { isExhaustive, sample } from '../sampling.ts';
+import { assertManifestMatches, stepsOf } from './invariants.ts';
+import { IF_OFFERED_RETRY } from './run.ts';
+
+/** These get a sample in every run. An exhaustive run sweeps all operations. */
+const SAMPLED_TYPES = ['BakeAmi', 'RollingServiceUpdate', 'EtcdBackupRestore', 'NodeJoin', 'NodeRemove'];
+const SAMPLE_SIZE = 4;
+
+/** The calls of a run, each with the number of its occurrence. Sorted, because parallel calls come in any order. */
+const pointsOf = ({ cloud }) =>
+  cloud.calls
+    .filter((call) => !['record.write', 'page.write'].includes(call))
+    .toSorted()
+    .map((call, at, all) => ({ call, nth: at - all.indexOf(call) + 1 }));
+
+function disturbancesAt(point, { cloud }) {
+  const { call, nth } = point;
+  const failing = (when, asks) => ({
+    when: `${call} (${nth}) fails ${when}`,
+    faults: [{ ...point, when }],
+    asks,
+  });
+  return [
+    failing('before its effect', { 'failure-1': IF_OFFERED_RETRY }),
+    failing('after its effect', {}),
+    ...(nth > 1 ? [] : [{ when: `an abort during ${call}`, aborted: call }]),
+    ...(nth > 1 || !call.includes('.create ') || cloud.calls.includes(call.replace('.create', '.delete'))
+      ? []
+      : [
+          {
+            when: `the undo of ${call} fails`,
+            aborted: call,
+            faults: [{ call: call.replace('.create', '.delete'), nth, when: 'before its effect' }],
+          },
+        ]),
+  ];
+}
+
+async function assertInvariants(run, setting, undisturbed) {
+  const { type, message } = await run.end();
+  const { world, others } = run.cloud;
+  for (const one of [world, ...others.values()]) assertManifestMatches(one, type === 'done');
+  assert.equal(world.records.filter((record) => record.type === setting.type).length, 1);
+  if (type === 'done') assert.deepEqual(stepsOf(world), stepsOf(undisturbed.cloud.world));
+  if (/everything was undone|nothing was created/.test(message))
+    assert.deepEqual(
+      { message, steps: stepsOf(world), services: versionsOf(world) },
+      { message, steps: stepsOf(setting.world), services: versionsOf(setting.world) },
+    );
+}
+
+const versionsOf = ({ services }) => Object.values(services).map(({ version }) => version);
+
+let isDeclared = false;
+
+/** Declares the sweep of the first table in the operation's own test file. */
+export function sweep(setting, usual, start) {
+  const isOwnFile = basename(process.argv[1], '.test.ts').replaceAll('-', '') === setting.type.toLowerCase();
+  if (isDeclared || !isOwnFile || !(isExhaustive || SAMPLED_TYPES.includes(setting.type))) return;
+  isDeclared = true;
+  test(`sweep of ${setting.type}`, { concurrency: setting.isAlone ? 1 : 4 }, async (t) => {
+    const undisturbed = await start(usual);
+    await undisturbed.end();
+    const all = pointsOf(undisturbed).flatMap((point) => disturbancesAt(point, undisturbed));
+    await Promise.all(
+      sample(setting.type, all, SAMPLE_SIZE).map((one) =>
+        t.test(one.when, async () =>
+          assertInvariants(
+            await start({ ...usual, ...one, asks: { ...usual.asks, ...one.asks } }),
+            setting,
+            undisturbed,
+          ),
+        ),
+      ),
+    );
+  });
+}
