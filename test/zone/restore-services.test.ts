@@ -1,7 +1,7 @@
 /** Restores across changes to services, and with a worker node that is cut off. Two restores return the director to its slot. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { good, json, sandbox, until } from '../system/cli.ts';
+import { awsProxy, good, json, until } from '../system/cli.ts';
 import { isReady, nodes } from '../system/machines.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import { fileOf, follow, removeAll, roll, ROLL, services, versionFile, waitForStep } from './web-service.ts';
@@ -45,10 +45,7 @@ test('a backup from the middle of a roll brings back a removed service, in its c
 });
 
 test('a restore ends although a node is cut off, and a version that it has removed can be applied again', async (t) => {
-  const setLink = async (up) => {
-    const body = JSON.stringify({ instances: [machines.get('worker-1').id], up });
-    assert.ok((await fetch(`${sandbox().awsEndpoint}/_sandbox/links`, { method: 'POST', body })).ok);
-  };
+  const setLink = (up) => awsProxy().links([machines.get('worker-1').id], up);
   const untilReady = (count) =>
     until(`${count} ready nodes`, 180, async () => (await nodes(border())).filter(isReady).length === count);
   t.after(() => setLink(true));

@@ -95,12 +95,16 @@ async function whyNoBackup(
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
 ): Promise<string | undefined> {
   try {
-    await start(operation, {
-      type: 'EtcdBackupRestore',
-      id: `last-backup-${zone}`,
-      what: `back up ${zone}`,
-      input: { zone, bucket, onFailure: 'roll-back' },
-    });
+    await start(
+      operation,
+      {
+        type: 'EtcdBackupRestore',
+        id: `last-backup-${zone}`,
+        what: `back up ${zone}`,
+        input: { zone, bucket },
+      },
+      'roll-back',
+    );
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
@@ -122,8 +126,9 @@ async function refuseIfHoldsData(zone: string): Promise<void> {
 }
 
 async function start(
-  { status, input, onFailure }: Operation,
+  { status, input, onFailure: inheritedPolicy }: Operation,
   { type, id, what, input: own }: ChildOperation,
+  onFailure = inheritedPolicy,
 ): Promise<unknown> {
   const { actor, actorName, reason, environment, questionDeadlineMs } = input;
   const { workflowId } = workflowInfo();
