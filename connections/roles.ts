@@ -35,8 +35,27 @@ export function replicaConnectionOf(
   return RoleArn === undefined ? own : { ...own, credentials: () => assumeRole(own, RoleArn) };
 }
 
+/** The SDK renews credentials five minutes before they expire, so this makes it read them again each minute. */
+const ASSUMED_LIFETIME_MS = 6 * 60_000;
+
+/** The SDK otherwise reads the credentials file only once in a process. */
+function stsWithCurrentFiles(own: Connection): STSClient {
+  const config = { ...own, ...awsProxySettings(), ignoreCache: true };
+  return new STSClient(config);
+}
+
+/** For a process that runs for long. Credentials in a file have no expiry, but their user can replace them. */
+export function withReloadedCredentials(connection: Connection): Connection {
+  const credentials = async () => {
+    const sts = stsWithCurrentFiles(connection);
+    const found = await sts.config.credentials().finally(() => sts.destroy());
+    return { ...found, expiration: found.expiration ?? new Date(Date.now() + ASSUMED_LIFETIME_MS) };
+  };
+  return { ...connection, credentials };
+}
+
 async function assumeRole(own: Connection, RoleArn: string) {
-  const sts = new STSClient({ ...own, ...awsProxySettings() });
+  const sts = stsWithCurrentFiles(own);
   try {
     // The process might already run in this role through an instance profile, and AWS refuses a role that assumes itself.
     const { Arn: caller = '' } = await sts.send(new GetCallerIdentityCommand({}));

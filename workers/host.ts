@@ -13,7 +13,7 @@ import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
 import type { EncryptionCodec } from '../connections/payloads/codec.ts';
 import { loadPayloadCodec } from '../connections/payloads/keys.ts';
-import { awsConnectionOf, replicaConnectionOf } from '../connections/roles.ts';
+import { awsConnectionOf, replicaConnectionOf, withReloadedCredentials } from '../connections/roles.ts';
 import {
   temporalConnectionOptions,
   connectTemporal,
@@ -86,7 +86,7 @@ const clientsOf = (
   connection = awsConnectionOf(context, host),
 ): WorkerAwsClients =>
   createAwsClients({
-    ...connection,
+    ...withReloadedCredentials(connection),
     requestTimeoutMs: workerSettings.requestTimeoutMs,
     listeners: [createAwsRequestMetricsListener(Runtime.instance().metricMeter), ...listeners],
   });

@@ -13,7 +13,7 @@ test('a lost schedule and watch are reported, and an update brings them back', a
   t.after(() => good('zone', 'update', ZONE_FILE, '--yes'));
   await good('zone', 'update', file, '--yes');
   await good('schedule', 'rm', `backup-${ZONE}`, '--yes');
-  await good('zone', 'watch', ZONE, '--end', '--yes');
+  await good('zone', 'watch', ZONE, '--end');
   for (const command of ['health', 'drift'])
     assert.match(
       (await good('zone', command, ZONE)).stdout,
