@@ -525,7 +525,7 @@ export interface OperationResults {
     };
     /** The instance of the first old director. Empty if the manifest listed none. */
     readonly replaced: string;
-    /** The safety backup taken before the restore. Absent if etcd was down. */
+    /** The safety backup taken before the restore. Absent if etcd was down, or the user skipped it. */
     readonly safety?: string;
     /** The restored etcd's revision at the time of the health check. */
     readonly revision: string;
@@ -533,6 +533,8 @@ export interface OperationResults {
     readonly joined?: readonly string[];
     /** The borders that have a new machine. Absent if there are none. */
     readonly borders?: readonly string[];
+    /** The worker nodes that are stopped or not ready. Absent if there are none. */
+    readonly down?: readonly string[];
   };
   readonly RestoreObjects: {
     readonly zone: string;

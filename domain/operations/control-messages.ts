@@ -16,6 +16,7 @@ export const ANSWER_MESSAGES = [
   'stop',
   'wait',
   'leave',
+  'skip',
   'skip-budgets',
   'terminate',
   'delete',

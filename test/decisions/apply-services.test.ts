@@ -86,7 +86,7 @@ decisionTable({ type: 'ApplyServices', world, input: { services } }, [
   },
   {
     when: 'it is aborted before the first service is committed',
-    aborted: 'service.shift',
+    aborted: 'service.announced',
     then: 'Aborted',
   },
   {

@@ -98,6 +98,8 @@ suite('histories and payloads stay small in a large zone', () => {
       'nodes/joined': 499,
       'nodes/placements': 200,
       'discovery/routers': 501,
+      'services/definitions': 200,
+      'services/placements': 200,
     });
   });
 

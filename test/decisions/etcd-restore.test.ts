@@ -92,8 +92,7 @@ decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
     message: /is not proven: /,
-    check: ({ cloud }) =>
-      assert.deepEqual(pinCalls(cloud), ['recovery.pin', 'recovery.pin', 'recovery.unpin']),
+    check: ({ cloud }) => assert.deepEqual(pinCalls(cloud), ['recovery.pin']),
   },
   {
     when: 'the safety backup cannot be proven and the user skips that: it stays pinned, like the source',

@@ -20,7 +20,7 @@ decisionTable({ type: 'RestoreObjects', world, input }, [
     when: 'it only creates objects, which needs no safety backup',
     input: { approvedPlan: CREATING_PLAN.hash },
     then: 'done',
-    changes: ['backup.deliverKey', 'backup.deliverKey', 'objects.restore'],
+    changes: ['backup.deliverKey', 'recovery.pin', 'backup.deliverKey', 'objects.restore'],
   },
   {
     when: 'it overwrites objects, after a safety backup',
@@ -106,7 +106,7 @@ decisionTable({ type: 'RestoreObjects', world, input }, [
 const fromOtherZone = { ...input, sourceZone: 'zone02', approvedPlan: CREATING_PLAN.hash };
 const withCopy = (...calls: string[]): string[] => ['objects.copyBackup', ...calls, 'objects.deleteCopy'];
 const PLANNING = withCopy('backup.deliverKey');
-const WRITING = withCopy('backup.deliverKey', 'objects.restore');
+const WRITING = ['recovery.pin', ...withCopy('backup.deliverKey', 'objects.restore')];
 
 decisionTable({ type: 'RestoreObjects', world, input: fromOtherZone }, [
   { when: "it reads a copy of another zone's backup", then: 'done', changes: [...PLANNING, ...WRITING] },

@@ -211,7 +211,7 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ..
     input: { ...withStrategy({ on_failure: 'roll-back' }), onFailure: 'keep' as const },
     asks: { canary: 'continue' },
     then: 'GateFailed',
-    left: ['services/web/g2'],
+    left: ['services/web/g2', 'services/web/traffic'],
   },
   {
     when: 'a border of 0.2.0 fails on NaN and gets a query that filters it out',

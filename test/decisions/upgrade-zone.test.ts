@@ -114,7 +114,8 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     successor: 'active',
   },
   {
-    when: 'the user rolls back to the old zone',
+    when: 'the user rolls back to the old zone, which leaves a backup of the new one',
+    check: ({ cloud }) => assert.deepEqual(cloud.others.get('zone04').stepsBelow('folder'), ['folder']),
     asks: { destroy: 'roll-back' },
     then: 'Declined',
     message: /everything was undone/,

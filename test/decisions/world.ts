@@ -106,7 +106,9 @@ export class World {
   left(scope: SweepScope): { kind: Kind; id: string; step: string }[] {
     const isMine = ({ operation, zone }: Owner) =>
       'operation' in scope ? operation === scope.operation : 'zone' in scope && zone === scope.zone;
+    // Backups outlive their zone.
     return this.things
+      .filter(({ kind }) => kind !== 'etcd-backup' || 'operation' in scope)
       .filter(({ kind, owner }) => isMine(owner) && !isInCluster(kind) && kind !== 'environment-names')
       .map(({ kind, ref, owner }) => ({ kind, id: ref.id, step: owner.step }));
   }

@@ -127,7 +127,7 @@ suite('the plan of a restore', () => {
       'more directors than the zone file asks for',
       { ...three, spec: one.spec },
       {},
-      { on: 2, displaced: true, stops: [0, 1], joins: [], quorum: 'running' },
+      { on: 2, displaced: true, stops: [0, 1], joins: [0, 1], quorum: 'running' },
     ],
     [
       'terminated directors of which one has lost its volume, sparing the other volumes',

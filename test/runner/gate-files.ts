@@ -107,6 +107,7 @@ export const GATE_FILES = {
     'test/zone/service-roll.test.ts': 3,
     'test/zone/slack.test.ts': 1.2,
     'test/zone/zero-loss.test.ts': 2,
+    'test/zone/starved.test.ts': 2,
     'test/zone/nodes.test.ts': 5,
     'test/zone/directors.test.ts': 3.6,
     'test/zone/etcd-restore.test.ts': 2.3,

@@ -13,7 +13,7 @@
  * 8. Join more directors, as NodeJoin does, until the zone has as many as before.
  * 9. Encrypt the restored Secrets, if the zone turned encryption on after it was created.
  */
-import { ApplicationFailure } from '@temporalio/workflow';
+import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import type { PlannerResult } from '../../domain/planners.ts';
@@ -28,7 +28,7 @@ import { joinMachine } from '../node/node-join.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
-import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
+import { continueAsNewIfHistoryIsLong, isHistoryLong } from '../runtime/continue-as-new.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -37,8 +37,8 @@ import { exemptBackupFromRollback } from './etcd-backup-restore.ts';
 import { deleteOldDirectors, freeSlotOfNewDirector, withoutNeedlessStops } from './restore-directors.ts';
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
-import { assertRestorePossible, pinForRestore, takeSafetyBackup } from './restore-safety.ts';
-import { endInterruptedRolls, recordRestoredServices } from './restore-services.ts';
+import { assertRestorePossible, pinForRestore, pinSafetyBackup, takeSafetyBackup } from './restore-safety.ts';
+import { endInterruptedRolls, recordRestoredServices, RECORDS_FOLLOW } from './restore-services.ts';
 
 export interface EtcdRestoreResult {
   readonly zone: string;
@@ -68,6 +68,8 @@ interface Checkpoint {
   readonly borders: number;
   /** Set once the old directors are deleted. */
   readonly restored?: EtcdRestoreResult;
+  /** Set if the previous run's history had no room for recording the services. */
+  readonly recordsServices?: true;
 }
 
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
@@ -80,6 +82,14 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
     if (checkpoint === undefined) await pinForRestore(operation, source, 'a restore used it');
     await replaceDeadBorders(operation, input, plan, checkpoint?.borders ?? 0);
     const restored = checkpoint?.restored ?? (await restoreOnNewDirector(operation, input, plan));
+    if (checkpoint?.recordsServices) {
+      const record = (): Promise<string[]> => recordRestoredServices(operation, source);
+      await endInterruptedRolls(
+        operation,
+        source,
+        await operation.passCommitPoint('the services are restored', record),
+      );
+    }
     const result = await joinOtherDirectors(operation, input, plan, restored);
     if (plan.encryptsSecrets) await finishEncryptingSecrets(operation, input);
     return result;
@@ -135,15 +145,17 @@ async function restoreOnNewDirector(
   const { revision, down } = await verifyRestoredZone(operation, input, plan, restored);
   await discovery.resumeRouting();
   exemptBackupFromRollback(operation);
+  if (isEtcdUp) await pinSafetyBackup(operation, input);
   await deleteSnapshotCopy(operation);
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   const source = { bucket: input.bucket, zone, backup: plan.backup };
+  const isDeferred = isHistoryLong() && patched(RECORDS_FOLLOW);
   const halfRolled = await deleteOldDirectors(operation, input, plan, manifest, () =>
-    recordRestoredServices(operation, source),
+    isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
   );
   if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
   await endInterruptedRolls(operation, source, halfRolled);
-  return {
+  const result = {
     zone,
     backup: plan.backup,
     director: { machine: machine.name, instanceId },
@@ -153,6 +165,9 @@ async function restoreOnNewDirector(
     ...(borders.length === 0 ? {} : { borders }),
     ...(down.length === 0 ? {} : { down }),
   };
+  const next: Checkpoint = { borders: borders.length, restored: result, recordsServices: true };
+  if (isDeferred) await continueAsNewIfHistoryIsLong(operation, next);
+  return result;
 }
 
 /** Joins the directors one at a time, because etcd accepts only one learner. */

@@ -21,7 +21,7 @@ import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { checkSource, withBackupOnBorder } from './object-source.ts';
-import { pinForRestore, takeProvenSafetyBackup } from './restore-safety.ts';
+import { pinForRestore, pinSafetyBackup, takeProvenSafetyBackup } from './restore-safety.ts';
 
 type Input = InputOf<'RestoreObjects'>;
 
@@ -84,6 +84,7 @@ async function takeSafetyBackup(
   const origin = await requireActiveZone(operation, bucket, zone);
   const backup = await takeProvenSafetyBackup(operation, origin, bucket, limitMs);
   exemptBackupFromRollback(operation);
+  await pinSafetyBackup(operation, { zone, bucket });
   return backup;
 }
 

@@ -66,7 +66,7 @@ export async function takeSafetyBackup(
   return { isEtcdUp: false };
 }
 
-/** Takes, proves and pins a backup. Returns its name, unless it failed and the user has skipped it. */
+/** Takes and proves a backup. Returns its name, unless it failed and the user has skipped it. */
 export function takeProvenSafetyBackup(
   operation: Operation,
   origin: BackupOrigin,
@@ -76,13 +76,9 @@ export function takeProvenSafetyBackup(
   const name = { bucket, zone: origin.zone, backup: operation.id };
   return operation.skippable('a proven safety backup', async () => {
     await takeBackup(operation, origin, bucket, limitMs);
-    // Even an unproven snapshot is the only copy of what the restore discards.
-    if (await pinForRestore(operation, name, 'it holds the state before a restore'))
-      operation.afterFailure(async ({ undone }) => {
-        if (!undone.includes('folder')) return;
-        const pin = { ...name, operation: operation.id };
-        await operation.mutateNonCancellable['recovery.unpin'](pin, 'unpinning the deleted safety backup');
-      });
+    operation.afterFailure(async ({ undone }) => {
+      if (!undone.includes('folder')) await pinSafetyBackup(operation, name);
+    });
     await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
@@ -94,17 +90,21 @@ export function takeProvenSafetyBackup(
   });
 }
 
-/** Keeps a backup from retention until a user unpins it. Returns false in older runs, which pin nothing. */
-export async function pinForRestore(
-  operation: Operation,
-  name: BackupName,
-  reason: string,
-): Promise<boolean> {
-  if (!patched('restore-pins-backups')) return false;
+/** Keeps a backup from retention until a user unpins it. */
+export async function pinForRestore(operation: Operation, name: BackupName, reason: string): Promise<void> {
+  if (!patched('restore-pins-backups')) return;
   const pin = { ...name, operation: operation.id, reason, at: new Date().toISOString() };
-  await operation.mutate['recovery.pin'](pin, `pinning ${name.backup}`);
-  return true;
+  await operation.mutateNonCancellable['recovery.pin'](pin, `pinning ${name.backup}`, {
+    giveUpMs: 5 * MINUTE,
+  });
 }
+
+/** Pins the only copy of what a restore discards, proven or not. A rollback can no longer delete it afterwards. */
+export const pinSafetyBackup = (
+  operation: Operation,
+  { bucket, zone }: Omit<BackupName, 'backup'>,
+): Promise<void> =>
+  pinForRestore(operation, { bucket, zone, backup: operation.id }, 'it holds the state before a restore');
 
 /** Returns why etcd is not responding, or `undefined` if it responds. */
 async function etcdOutage(

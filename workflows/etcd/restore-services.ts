@@ -9,7 +9,7 @@ import { runChildOperation } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 /** Patch id. Older runs leave the records as they were before the restore. */
-const RECORDS_FOLLOW = 'restore-updates-services';
+export const RECORDS_FOLLOW = 'restore-updates-services';
 
 const BATCH = 10;
 
