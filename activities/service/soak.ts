@@ -21,6 +21,7 @@ import { readServiceRouting, type ServiceRouting } from './routing.ts';
 import { connectKubernetesClients, type KubernetesClients } from './stateful-sets.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
 
+/** A look reads every registration, so each instance adds a millisecond. */
 const DELAY_MS = 250;
 const PROBE_EVERY_MS = 1_000;
 /** For this long after a node is ready again, the troubles of its pods are put down to the node. */
@@ -121,7 +122,7 @@ class Soak {
     const what = count === 0 ? `the requests of ${service}` : formatServiceInstanceRange(service, watch);
     const end = Number.isFinite(until) ? ` until ${formatTime(new Date(until).toISOString())}` : '';
     const again = progress.disturbance ? `; started again because ${progress.disturbance}` : '';
-    throw new NotYet(`watching ${what}${end}${again}`, DELAY_MS);
+    throw new NotYet(`watching ${what}${end}${again}`, DELAY_MS + routing.hosts.size);
   }
 
   async #judge(pod: InstancePod, isFirstLook: boolean): Promise<void> {

@@ -30,12 +30,15 @@ export interface ReconcileLoopOptions {
   readonly signal: AbortSignal;
   /** Resync interval: the loop runs at least this often, to catch missed events. */
   readonly everyMs: number;
-  /** Rests after each run for twice its duration, so that a stream of changes is handled in batches. */
+  /** Rests after each run, the longer the slower it was, so that a stream of changes is handled in batches. */
   readonly isPaced?: boolean;
 }
 
 /** The longest rest of a paced loop, and so the longest that pacing delays a change. */
-const MAX_REST_MS = 200;
+const MAX_REST_MS = 400;
+const MIN_REST_MS = 10;
+/** A run this quick costs little, and a rest would only delay a roll. */
+const QUICK_RUN_MS = 40;
 
 /**
  * Calls `round` repeatedly until the signal is aborted, then throws the abort reason.
@@ -51,7 +54,8 @@ export async function runReconcileLoop(
     signal.throwIfAborted();
     const began = performance.now();
     const due = await round();
-    if (isPaced) await sleep(Math.min(MAX_REST_MS, 2 * (performance.now() - began)));
+    const tookMs = performance.now() - began;
+    if (isPaced) await sleep(Math.min(MAX_REST_MS, Math.max(MIN_REST_MS, 4 * (tookMs - QUICK_RUN_MS))));
     const delayMs = due === undefined ? everyMs : Math.max(0, due - Date.now());
     await trigger.wait(Math.min(everyMs, delayMs));
   }

@@ -97,7 +97,7 @@ suite('patching readiness gates', () => {
   });
 });
 
-test('a paced loop rests between runs while changes keep arriving', async () => {
+test('a paced loop rests between slow runs while changes keep arriving', async () => {
   const trigger = new ReconcileTrigger();
   const stopping = new AbortController();
   const starts: number[] = [];
@@ -106,12 +106,12 @@ test('a paced loop rests between runs while changes keep arriving', async () => 
     async () => {
       if (starts.push(performance.now()) === 2) stopping.abort();
       trigger.fire();
-      return sleep(30, undefined);
+      return sleep(80, undefined);
     },
   );
   await assert.rejects(loop, { name: 'AbortError' });
   const [first = 0, second = 0] = starts;
-  assert.ok(second - first >= 80, `the second run began after ${second - first} ms`);
+  assert.ok(second - first >= 220, `the second run began after ${second - first} ms`);
 });
 
 suite('serving state and readiness gate of a pod', () => {

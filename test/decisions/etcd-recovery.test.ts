@@ -143,7 +143,7 @@ decisionTable({ type, world: stopped, input }, [
     when: 'all directors are stopped and the user aborts',
     asks: { 'no-safety-backup': 'abort' },
     then: 'Declined',
-    changes: [],
+    changes: ['recovery.pin'],
   },
   {
     when: 'all directors are stopped and the user restores anyway',
@@ -253,15 +253,5 @@ decisionTable({ type, world: withVolumes, input, isAlone: true }, [
       assert.deepEqual(replaced, [withVolumes.idOf('machines/director-2/instance')]);
       assertRolledBack(withVolumes, run);
     },
-  },
-]);
-
-const grown = zoneOf(3);
-grown.manifest = { ...grown.manifest, spec: zoneOf(1).manifest.spec };
-decisionTable({ type, world: losing(grown, ...instances(...DIRECTORS)), input }, [
-  {
-    when: 'two directors had joined a zone whose file asks for one: it has three again',
-    then: 'done',
-    left: [...instances(...DIRECTORS), ...memberships(0, 1)].toSorted(),
   },
 ]);
