@@ -23,8 +23,8 @@ says so. The sections from [First start](#first-start) on come from single runs,
 
 ![Time and failed requests of a rollout with zonewright, a Deployment and Argo Rollouts](pictures/benchmarks.svg)
 
-The chart shows the [hollow-roll](#hollow-roll) benchmark. A zonewright roll waits until every router has drained the old
-instances, which the other two tools do not.
+The chart shows the [hollow-roll](#hollow-roll) benchmark. A zonewright roll waits until every router has moved the
+traffic, which the other two tools do not.
 
 \`npm run bench\` runs all benchmarks, and \`npm run bench -- NAME\` runs one. Most need root. A run prints all its measurements,
 and replaces its figures on this page. \`--repeat N\` sets the number of repetitions (default: 3), and \`--json\` prints every sample.

@@ -168,7 +168,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'large-roll': {
     method:
-      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate.',
+      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate. That work fills both cores, and each of its four batches waits for the one before.',
     tables: [
       comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
       list('zonewright', { 'ratio to the Deployment': 'n = 500/ratio to the Deployment', ...ROUTED }),
