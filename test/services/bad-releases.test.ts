@@ -92,7 +92,7 @@ suite('a roll', { concurrency: 5, timeout: 600_000 }, () => {
   for (const [name, strategy, left] of [
     ['linger', { keep_old_instances: false }, 0],
     ['surge', { surge: 1 }, 1],
-  ])
+  ] as const)
     test(`keeps ${left} of 2 old instances with ${JSON.stringify(strategy)}, and restores both`, async (t) => {
       const service = await running(name);
       const load = underLoad(t, service);
@@ -177,7 +177,7 @@ suite('a roll', { concurrency: 5, timeout: 600_000 }, () => {
   for (const [name, canary] of [
     ['asked', {}],
     ['timed', { pause_seconds: 300 }],
-  ])
+  ] as const)
     test(`ends the pause (${name}) of a canary that loses its health`, async () => {
       const service = await running(name);
       assert.match(

@@ -8,7 +8,13 @@
  * 4. Check that the services answer through the zone's router, and then stay healthy for half a minute.
  * 5. Destroy the temporary zone (DestroyZone), also after a failure, an abort or the timeout.
  */
-import { ApplicationFailure, CancellationScope, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import {
+  ApplicationFailure,
+  CancellationScope,
+  isCancellation,
+  patched,
+  TemporalFailure,
+} from '@temporalio/workflow';
 import { formatDuration } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -25,7 +31,7 @@ import { storePlanAndReturnSummary } from '../runtime/plan.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
-import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../service/soak.ts';
+import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../manifest/instance-history.ts';
 
 type Input = InputOf<'RecoveryDrill'>;
 

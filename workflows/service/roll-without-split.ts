@@ -20,7 +20,8 @@ import {
   type Found,
 } from './instances.ts';
 import { metricGateText, waitForMetricGate } from './metric-gate.ts';
-import { InstanceHistory, soakByPolling, STRICT_SOAK } from './soak.ts';
+import { soakByPolling } from './soak.ts';
+import { InstanceHistory, STRICT_SOAK } from '../manifest/instance-history.ts';
 
 /** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
 export async function rollWithoutSplit(

@@ -1,19 +1,14 @@
 /** Waits that promise a period of health. */
-import { ApplicationFailure, patched, sleep } from '@temporalio/workflow';
+import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
-import { compareInstances, instanceFailureText } from '../../domain/services/health/instance-changes.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
-import { formatServiceInstanceRange, type InstanceState } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
-
-/** Patch id. Older runs only require instances to be healthy at the end of a soak, and split no traffic. */
-export const STRICT_SOAK = 'strict-soak';
+import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../manifest/instance-history.ts';
 
 /** Whether the zone's border can split traffic and watch a release. */
 export const splitsTraffic = ({ known = [] }: ServiceDescription): boolean =>
@@ -30,66 +25,6 @@ export function soakOnBorder(
   // The deadline leaves time to start again just before the end.
   const options = serviceWaitOptions(target, what, 2 * seconds * 1_000);
   return operation.waitOrThrow['service.watch']({ ...watch, seconds }, { ...options, cancelsAtOnce: true });
-}
-
-type ServiceInZone = Pick<ServiceWaitParams, 'zone' | 'service'>;
-
-/** Compares a service's instances from one look to the next. It works with the borders of every release since 0.2.0. */
-export class InstanceHistory {
-  readonly #target: ServiceInZone;
-  readonly #range: Pick<Generation, 'first' | 'count'> | undefined;
-  #last: readonly InstanceState[] | undefined;
-
-  /** @param range default: all instances */
-  constructor(target: ServiceInZone, range?: Pick<Generation, 'first' | 'count'>) {
-    this.#target = target;
-    this.#range = range;
-  }
-
-  /**
-   * Returns whether the instances have been healthy and in place since the last look.
-   *
-   * @param isExcused true while the zone has a fault that could explain a failed instance
-   * @throws {ApplicationFailure} `GateFailed` if one has restarted or lost its health
-   */
-  async look(isExcused = false): Promise<boolean> {
-    const [{ zone, service }, { first = 0, count = Infinity } = {}] = [this.#target, this.#range];
-    const options = { ...SHORT_ACTIVITY_OPTIONS, summary: `checking the instances of ${service}` };
-    const all = await scheduleReadOnlyActivity['service.instances']({ service }, options, zone);
-    const now = all.filter(({ instance }) => instance >= first && instance < first + count);
-    const { failed, isDisturbed } = compareInstances(this.#last ?? now, now);
-    this.#last = now;
-    if (failed === undefined || isExcused) return !isDisturbed && failed === undefined;
-    throw ApplicationFailure.nonRetryable(
-      instanceFailureText(this.#target, failed, failed.because),
-      'GateFailed',
-    );
-  }
-}
-
-/** Each look adds to the workflow history. Restarts between two looks are still noticed. */
-const LOOKS = 10;
-
-/** Looks at instances until all have been healthy for `seconds` without a break. @param text names the instances */
-export async function pollUntilHealthyFor(
-  histories: readonly InstanceHistory[],
-  text: string,
-  seconds: number,
-  giveUpSeconds: number,
-): Promise<void> {
-  const [ms, deadline] = [seconds * 1_000, Date.now() + (2 * seconds + giveUpSeconds) * 1_000];
-  for (let [until, disturbed] = [Date.now() + ms, 0]; ;) {
-    const looks = await Promise.all(histories.map((history) => history.look()));
-    if (looks.includes(false)) [until, disturbed] = [Date.now() + ms, disturbed + 1];
-    if (Date.now() >= until) return;
-    if (Date.now() >= deadline)
-      throw ApplicationFailure.nonRetryable(
-        `Gave up waiting for ${text} to stay healthy for ${seconds} s: some are missing, unhealthy or not registered`,
-        'GaveUp',
-      );
-    const pauseMs = Math.min((ms * histories.length) / LOOKS, until - Date.now());
-    await sleep(Math.max(pauseMs, (disturbed + 1) * 1_000), { summary: `watching ${text}` });
-  }
 }
 
 /** The soak in a zone whose border cannot watch a release itself. */

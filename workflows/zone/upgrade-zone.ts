@@ -29,7 +29,7 @@ import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { checkCluster, checkObjectReadiness } from './inspect.ts';
-import { InstanceHistory, STRICT_SOAK } from '../service/soak.ts';
+import { InstanceHistory, STRICT_SOAK } from '../manifest/instance-history.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;

@@ -1,0 +1,73 @@
+/** Watches the instances of services by polling, for every operation that promises a period of health. */
+import { ApplicationFailure, sleep } from '@temporalio/workflow';
+import { compareInstances, instanceFailureText } from '../../domain/services/health/instance-changes.ts';
+import type { InstanceState } from '../../domain/services/state/instances.ts';
+import type { Generation } from '../../domain/services/state/record.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+
+/** Patch id. Older runs only require instances to be healthy at the end of a soak, and split no traffic. */
+export const STRICT_SOAK = 'strict-soak';
+
+interface ServiceInZone {
+  readonly zone: string;
+  readonly service: string;
+}
+
+/** Compares a service's instances from one look to the next. It works with the borders of every release since 0.2.0. */
+export class InstanceHistory {
+  readonly #target: ServiceInZone;
+  readonly #range: Pick<Generation, 'first' | 'count'> | undefined;
+  #last: readonly InstanceState[] | undefined;
+
+  /** @param range default: all instances */
+  constructor(target: ServiceInZone, range?: Pick<Generation, 'first' | 'count'>) {
+    this.#target = target;
+    this.#range = range;
+  }
+
+  /**
+   * Returns whether the instances have been healthy and in place since the last look.
+   *
+   * @param isExcused true while the zone has a fault that could explain a failed instance
+   * @throws {ApplicationFailure} `GateFailed` if one has restarted or lost its health
+   */
+  async look(isExcused = false): Promise<boolean> {
+    const [{ zone, service }, { first = 0, count = Infinity } = {}] = [this.#target, this.#range];
+    const options = { ...SHORT_ACTIVITY_OPTIONS, summary: `checking the instances of ${service}` };
+    const all = await scheduleReadOnlyActivity['service.instances']({ service }, options, zone);
+    const now = all.filter(({ instance }) => instance >= first && instance < first + count);
+    const { failed, isDisturbed } = compareInstances(this.#last ?? now, now);
+    this.#last = now;
+    if (failed === undefined || isExcused) return !isDisturbed && failed === undefined;
+    throw ApplicationFailure.nonRetryable(
+      instanceFailureText(this.#target, failed, failed.because),
+      'GateFailed',
+    );
+  }
+}
+
+/** Each look adds to the workflow history. Restarts between two looks are still noticed. */
+const LOOKS = 10;
+
+/** Looks at instances until all have been healthy for `seconds` without a break. @param text names the instances */
+export async function pollUntilHealthyFor(
+  histories: readonly InstanceHistory[],
+  text: string,
+  seconds: number,
+  giveUpSeconds: number,
+): Promise<void> {
+  const [ms, deadline] = [seconds * 1_000, Date.now() + (2 * seconds + giveUpSeconds) * 1_000];
+  for (let [until, disturbed] = [Date.now() + ms, 0]; ;) {
+    const looks = await Promise.all(histories.map((history) => history.look()));
+    if (looks.includes(false)) [until, disturbed] = [Date.now() + ms, disturbed + 1];
+    if (Date.now() >= until) return;
+    if (Date.now() >= deadline)
+      throw ApplicationFailure.nonRetryable(
+        `Gave up waiting for ${text} to stay healthy for ${seconds} s: some are missing, unhealthy or not registered`,
+        'GaveUp',
+      );
+    const pauseMs = Math.min((ms * histories.length) / LOOKS, until - Date.now());
+    await sleep(Math.max(pauseMs, (disturbed + 1) * 1_000), { summary: `watching ${text}` });
+  }
+}
