@@ -2,7 +2,7 @@ import { driftText } from '../../domain/zone/operations/drift.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { findMissingAutomation } from '../schedules/missing.ts';
+import { findMissingAutomation } from '../zones/missing-automation.ts';
 
 /** Plans a comparison of a zone's AWS resources with its manifest. @throws {ClientError} unless the zone is active */
 export async function prepareCheckDrift(

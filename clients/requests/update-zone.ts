@@ -32,7 +32,7 @@ import { prepareSettingsUpdate, type PreparedSettings, type SettingsOptions } fr
 import { settingsPlanLines } from './update-settings-text.ts';
 import { assertEtcdQuotaApplies } from './etcd-quota.ts';
 import { assertImageVersionsFit, assertVersionCanChange, findRemovedApiUses } from './kubernetes-upgrade.ts';
-import { findMissingAutomation } from '../schedules/missing.ts';
+import { findMissingAutomation } from '../zones/missing-automation.ts';
 
 export interface UpdateOptions extends SettingsOptions {
   /** Also move to the image that the zone's recipe currently builds. */

@@ -137,7 +137,13 @@ test('a whole cluster is restored into another zone, each object after what it n
   };
   await source.create(
     configMap('owned', '1', '', await ownedBy('Gadget.example.com app/one', false)) +
-      configMap('generated', '1', '', await ownedBy('Deployment app/web', true)),
+      configMap('generated', '1', '', await ownedBy('Deployment app/web', true)) +
+      yamlOf(
+        'ServiceAccount',
+        'generated',
+        'automountServiceAccountToken: false',
+        await ownedBy('Deployment app/web', true),
+      ),
     'app',
   );
   const now = new Date().toISOString().replace(/\.\d+/, '');
@@ -177,8 +183,9 @@ test('a whole cluster is restored into another zone, each object after what it n
   assert.equal((await other.get('Secret app/token'))['data'], undefined);
   await other.get('Job app/running');
   assert.deepEqual(skippedBecause(plan, /finished/), ['Job app/finished']);
-  assert.deepEqual(skippedBecause(plan, /their controller/), ['ConfigMap app/generated']);
-  for (const name of ['Job app/finished', 'ConfigMap app/generated', 'ConfigMap default/of-service'])
+  assert.deepEqual(skippedBecause(plan, /their controller/), ['ServiceAccount app/generated']);
+  assert.equal(await valueOf(other, 'ConfigMap app/generated'), '1');
+  for (const name of ['Job app/finished', 'ServiceAccount app/generated', 'ConfigMap default/of-service'])
     assert.equal(await other.find(name), undefined, name);
 });
 

@@ -83,7 +83,7 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     },
     then: 'GateFailed',
     message: /web@1 did not stay healthy.*service logs zone04 web/,
-    left: ['folder'],
+    left: [NAMES],
     successor: 'destroyed',
   },
   {

@@ -250,7 +250,7 @@ suite('workflow inputs', () => {
       for (const day of days) {
         const dated = text
           .replaceAll(original, `day-${day}`)
-          .replaceAll(/\d{4}-\d\d-\d\dT/g, `2020-01-0${day}T`);
+          .replaceAll(/(?<!"zoneCreatedAt": ?")\d{4}-\d\d-\d\dT/g, `2020-01-0${day}T`);
         put(`zones/zone03/backups/day-${day}/${file}`, dated);
       }
     }

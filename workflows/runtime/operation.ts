@@ -256,6 +256,17 @@ export class Operation extends RunControl {
     );
   }
 
+  /** Like `undoNow`, for the given steps and within a time limit. */
+  undoStepsNow(
+    steps: readonly { readonly step: string }[],
+    giveUpMs: number,
+  ): Promise<readonly FailedUndo[]> {
+    const entries = this.undos.entries.filter(({ input }) =>
+      steps.some(({ step }) => step === input.owner.step),
+    );
+    return runUndos(entries, this, { ...UNDO_ACTIVITY_OPTIONS, scheduleToCloseTimeout: giveUpMs });
+  }
+
   /**
    * Passes a commit point: commits everything so far, and runs `body`, which an abort waits for. Steps after `body` can
    * be undone again.

@@ -8,9 +8,7 @@ import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { runUndos } from '../runtime/undo.ts';
 import { serviceWaitOptions } from './waits.ts';
-import { UNDO_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 
 /** If a router does not confirm the way back in this time, the user is asked all the same. */
 const GO_BACK_MS = 60_000;
@@ -95,15 +93,9 @@ export class RollTraffic {
     const [operation, { zone, service }] = [this.#operation, this.#plan];
     const split = this.#nextSplit(this.areOldComplete ? 0 : undefined);
     const step = `return traffic to the old instances of ${service}${this.areOldComplete ? '' : ' that still run'}`;
-    const deregistered = operation.undos.entries.filter(({ input }) =>
-      this.#deregistrations.some((one) => one.step === input.owner.step),
-    );
     try {
       await operation.asStep(step, async () => {
-        await runUndos(deregistered, operation, {
-          ...UNDO_ACTIVITY_OPTIONS,
-          scheduleToCloseTimeout: GO_BACK_MS,
-        });
+        await operation.undoStepsNow(this.#deregistrations, GO_BACK_MS);
         await operation.mutateNonCancellable['service.shift']({ service, split }, step, {
           zone,
           giveUpMs: GO_BACK_MS,

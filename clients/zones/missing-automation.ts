@@ -1,4 +1,4 @@
-import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import type { Client } from '@temporalio/client';
 import { drillId } from '../../domain/etcd/drill-settings.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
@@ -40,7 +40,7 @@ async function isRunning(client: Client, workflowId: string): Promise<boolean> {
   try {
     return (await client.workflow.getHandle(workflowId).describe()).status.name === 'RUNNING';
   } catch (error) {
-    if (error instanceof WorkflowNotFoundError) return false;
+    if ((error as Error).name === 'WorkflowNotFoundError') return false;
     throw error;
   }
 }
