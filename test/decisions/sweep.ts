@@ -7,7 +7,7 @@ import { assertManifestMatches, stepsOf } from './invariants.ts';
 import { IF_OFFERED_RETRY } from './run.ts';
 
 /** These get a sample in every run. An exhaustive run sweeps all operations. */
-const SAMPLED_TYPES = ['BakeAmi', 'RollingServiceUpdate', 'EtcdBackupRestore', 'NodeJoin', 'NodeRemove'];
+const SAMPLED_TYPES = ['RollingServiceUpdate', 'EtcdBackupRestore', 'NodeJoin', 'NodeRemove'];
 const SAMPLE_SIZE = 4;
 
 /** The calls of a run, each with the number of its occurrence. Sorted, because parallel calls come in any order. */
