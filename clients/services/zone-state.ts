@@ -32,7 +32,11 @@ export async function readZoneState(
     const manifest = pick(manifests, zone);
     if (operation !== undefined) await assertBordersSupportOperation(context, manifest, { type: operation });
     const state = await readZoneStateForManifest(aws, bucket, manifest);
-    const borders = operation === undefined ? [] : await findMachineReleaseVersions(aws, manifest, 'border');
+    // This only adds a note to the plan, so a user who may not read the border's release can still roll.
+    const borders =
+      operation === undefined
+        ? []
+        : await findMachineReleaseVersions(aws, manifest, 'border').catch(() => []);
     return borders.some(({ activities }) => !activities?.includes('service.shift'))
       ? { ...state, hasOlderBorder: true }
       : state;

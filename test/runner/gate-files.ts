@@ -160,7 +160,7 @@ export const GATE_FILES = {
     'test/system/upgrade-from-0.2.0.test.ts': 15.2,
     'test/system/upgrade-from-0.3.0.test.ts': 8,
     'test/system/stock-host.test.ts': 17,
-    'test/system/container-demo.test.ts': 4,
+    'test/system/container-demo.test.ts': 1.3,
     'test/operations/hostile.test.ts': 2.6,
   },
 } as const satisfies Record<string, Readonly<Record<string, number>>>;
