@@ -233,7 +233,9 @@ test('dependencies are pinned to the tested versions, because the package has no
     packages: Record<string, { version: string }>;
   };
   for (const [name, version] of Object.entries(project.dependencies)) {
-    assert.equal(version, packages[`node_modules/${name}`]?.version, name);
+    // The AWS clients take the newest of these. With a pin, each of their packages would install a copy of its own.
+    const range = name.startsWith('@smithy/') ? '^' : '';
+    assert.equal(version, range + packages[`node_modules/${name}`]?.version, name);
   }
 });
 
