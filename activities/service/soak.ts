@@ -46,7 +46,7 @@ type Sighting = readonly [restarts: number, readySince: string];
 interface Progress {
   /** When the current period of health began. */
   since: number;
-  /** Why it began anew. */
+  /** Why it began again. */
   disturbance?: string;
   /** By `idOf`. Null while a pod recovers from a fault of its node. */
   readonly seen: Record<string, Sighting | null>;
