@@ -25,6 +25,7 @@ import { readLockRecord, writeLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { staleOperationDetector, getNamespaceId } from './temporal-namespace.ts';
 import { getOperationLiveness, markOperationsLostIfWorkAbandoned } from './operation-liveness.ts';
+import { withRevocations } from '../../domain/lock/urgency.ts';
 
 interface Settings {
   readonly bucket: string;
@@ -61,7 +62,7 @@ export const lockManagerMutations = (
       for (const [operation, life] of found) lives.set(operation, life);
       batch = requestsToCheck(holding, requests, ending, lives);
     }
-    return lives;
+    return withRevocations(lives, requests);
   };
   return {
     /**

@@ -1,7 +1,12 @@
 import { Context } from '@temporalio/activity';
 import { WorkflowNotFoundError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { holdsLock, lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
+import {
+  holdsLock,
+  lockManagerWorkflowId,
+  type LockRequest,
+  type LockState,
+} from '../../domain/lock/leases.ts';
 import {
   LOCK_MANAGER_MESSAGES,
   LOCK_MANAGER_WORKFLOW_TYPE,
@@ -16,6 +21,8 @@ import { readLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
+import { askHoldersToMakeWay } from './make-way.ts';
+import type { UrgentWaits } from '../../domain/lock/urgency.ts';
 
 /** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */
 const QUEUE_CHECK_POLLS = 10;
@@ -25,22 +32,27 @@ export const lockRequestMutations = (
   { s3 }: Pick<WorkerAwsClients, 's3'>,
   temporal: Client,
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
+  urgentWaits?: UrgentWaits,
 ) => ({
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
   'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {
     const { attempt } = Context.current().info;
     const requestStatus = attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
-    if (requestStatus !== undefined && isBehindFront(requestStatus)) {
+    if (requestStatus !== undefined && !request.interrupts && isBehindFront(requestStatus)) {
       // Thousands of operations can wait here, so their check is only the query. A request for which the lock manager
       // has no room may have had no answer, and is told once.
       if (requestStatus.by?.atLeast === true && lastNotifiedHolder() === undefined)
         await notifyHolderChange(temporal, request, requestStatus);
     } else {
-      await rejectStaleOperation({ s3 }, temporal, bucket, request);
-      if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
+      const holding = await rejectStaleOperation({ s3 }, temporal, bucket, request);
+      const revokes = await askHoldersToMakeWay(temporal, holding, request, urgentWaits);
+      if (revokes.length > 0)
+        await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, { ...request, revokes });
+      else if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
       else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
     }
-    const delayMs = Math.round(QUEUE_CHECK_POLLS * pollMs * queueCheckSlowdown(requestStatus?.position ?? 0));
+    const position = request.interrupts ? 0 : (requestStatus?.position ?? 0);
+    const delayMs = Math.round(QUEUE_CHECK_POLLS * pollMs * queueCheckSlowdown(position));
     throw new NotYet(`waiting for the lock on zone "${request.zone}"`, delayMs);
   }),
 
@@ -58,12 +70,13 @@ async function rejectStaleOperation(
   temporal: Client,
   bucket: string,
   request: LockRequest,
-): Promise<void> {
+): Promise<LockState> {
   const signal = Context.current().cancellationSignal;
   const { holding } = await readLockRecord(s3, bucket, request.zone, signal);
-  if (holdsLock(holding, request)) return;
+  if (holdsLock(holding, request)) return holding;
   const why = await staleOperationDetector({ s3 }, temporal, bucket).whyNever(holding, request, signal);
   if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot lock zone "${request.zone}": ${why}`);
+  return holding;
 }
 
 /** Signals the zone's lock manager, starting it if it is not running. */
@@ -140,5 +153,5 @@ async function notifyHolderChange(
   if (by === undefined || lastNotifiedHolder() === holder) return;
   const answer: LockReply = { operation, kind: 'in line', by };
   await temporal.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
-  sendHeartbeat({ by: holder });
+  sendHeartbeat({ ...(lastHeartbeatDetails() as object | undefined), by: holder });
 }

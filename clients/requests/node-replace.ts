@@ -81,6 +81,7 @@ export async function prepareNodeReplace(
       joining: join.machine.name,
       pool,
       drainDeadlineMs: drainDeadline,
+      ...((state !== 'running' || load?.ready === false) && { urgent: true }),
     },
     done: ({ joined, removed }) =>
       inSlot

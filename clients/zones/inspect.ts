@@ -31,7 +31,7 @@ const QUERY_TIMEOUT_MS = 20_000;
 export const queryNodeLoad = (
   client: Client,
   { zone, node, instanceId }: RemovePlan,
-): Promise<NodeDrainSummary | undefined> =>
+): Promise<(NodeDrainSummary & { readonly ready?: boolean }) | undefined> =>
   runQueryWorkflow<NodeDrainSummary>(client, 'LookAtNode', { zone, node, instanceId });
 
 /** Lists all AWS resources tagged with a zone. @throws {ClientError} if no Temporal worker responds */

@@ -40,6 +40,10 @@ export const lockRequestSchema = participantSchema.extend({
   under: z.string().optional(),
   /** Set for a restore, a repair or a rollback, which goes before the other queued requests. */
   urgent: z.literal(true).optional(),
+  /** Which holders must make way: those that are blocked or paused, or after a while also the others. */
+  interrupts: z.enum(['idle', 'any']).optional(),
+  /** The operations that have not made way in time, and so lose their lease. */
+  revokes: z.array(z.string()).optional(),
 });
 export type LockRequest = z.output<typeof lockRequestSchema>;
 

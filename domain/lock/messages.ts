@@ -42,7 +42,9 @@ export interface LockBlocker extends LeaseOwner {
 export type LockReply =
   | { readonly operation: string; readonly kind: 'granted'; readonly fence: Fence }
   | { readonly operation: string; readonly kind: 'refused'; readonly by: LockBlocker }
-  | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker };
+  | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker }
+  /** To a holder, from the urgent operation whose workflow id is `to`. */
+  | { readonly operation: string; readonly kind: 'make way'; readonly to: string };
 
 /** The result of the `standing` query: an operation's position in the queue. */
 export interface QueuePosition {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { initialLockState, nextLockState } from '../../domain/lock/leases.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
+import { mustMakeWay, urgencyOf } from '../../domain/lock/urgency.ts';
 
 let second = 0;
 const request = (operation, more = {}) => ({
@@ -44,3 +45,30 @@ test('a rollback passes a queued update, but never shares a service with the hol
     'api',
   ]);
 });
+
+const asks = (minutes) => ({
+  state: 'blocked',
+  question: { deadline: new Date(minutes * 60_000).toISOString() },
+});
+const [BY_WATCH, BY_USER] = [{ onlyOff: true }, { urgent: true }];
+for (const [type, input, holder, status, minutes, expected] of [
+  ['NodeReplace', BY_WATCH, 'RotateKeys', { state: 'blocked' }, 0, true],
+  ['NodeReplace', BY_WATCH, 'UpdateZone', { paused: {} }, 0, true],
+  ['NodeReplace', BY_WATCH, 'UpdateZone', {}, 600, false],
+  ['NodeReplace', {}, 'RollingServiceUpdate', asks(60), 600, false],
+  ['NodeReplace', BY_USER, 'RollingServiceUpdate', asks(0.5), 0, false],
+  ['NodeReplace', BY_USER, 'NodeReplace', { state: 'blocked' }, 600, false],
+  ['NodeReplace', BY_USER, 'NodeReplace', asks(60), 0, true],
+  ['RollingServiceUpdate', BY_USER, 'UpdateZone', {}, 9, false],
+  ['RollingServiceUpdate', BY_USER, 'UpdateZone', {}, 10, true],
+  ['EtcdRestore', {}, 'NodeReplace', {}, 0, false],
+  ['EtcdRestore', {}, 'NodeReplace', {}, 1, true],
+  ['EtcdRestore', {}, 'DestroyZone', asks(60), 600, false],
+])
+  test(`${holder} ${JSON.stringify(status)} makes way for ${type} ${JSON.stringify(input)} after ${minutes} min: ${expected}`, () => {
+    const times = { waitedMs: minutes * 60_000, nowMs: 0 };
+    assert.equal(
+      mustMakeWay({ type: holder, ...status }, { type, ...urgencyOf(type, input) }, times),
+      expected,
+    );
+  });

@@ -95,7 +95,11 @@ export class LockHarness {
         taskQueue: TASK_QUEUES.keeper,
         activities: {
           ...lockManagerMutations({ s3 }, env.client, settings),
-          ...lockRequestMutations({ s3 }, env.client, settings),
+          ...lockRequestMutations({ s3 }, env.client, settings, {
+            restoreMs: 500,
+            othersMs: Infinity,
+            rollbackMs: 1_000,
+          }),
         },
       }),
       Worker.create({

@@ -12,6 +12,7 @@ import {
 } from '../../domain/lock/messages.ts';
 import { firstRunIdOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { LockHarness, QUIET_MS } from './lock-harness.ts';
+import { waitForQuestion } from './toy-runtime.ts';
 
 suite('the zone lock manager', () => {
   let stage: LockHarness;
@@ -24,6 +25,46 @@ suite('the zone lock manager', () => {
     const error = await handle.result().catch((reason: unknown) => reason);
     return String((error as Error).cause);
   };
+
+  async function beginBlocked(zone) {
+    const blocked = await stage.begin(zone, 'blocked', 'web', 'ToyBlocked');
+    await waitForQuestion(blocked);
+    return blocked;
+  }
+
+  async function runUrgently(zone, type) {
+    const urgent = await stage.begin(zone, 'urgent', undefined, type);
+    stage.release(urgent);
+    await urgent.result();
+  }
+
+  test(
+    'aborts an operation that waits for an answer, for urgent work only',
+    { timeout: 60_000 },
+    async () => {
+      const blocked = await beginBlocked('continue');
+      const routine = await stage.begin('continue', 'routine');
+      await stage.waitUntilQueued('continue', routine);
+      await runUrgently('continue', 'RestoreObjects');
+      assert.match(await failureOf(blocked), /Aborted.*continue-urgent: urgent work needs the zone lock/);
+      stage.release(routine);
+      await routine.result();
+    },
+  );
+
+  test('does not undo for urgent work what an operation keeps by default', { timeout: 60_000 }, async () => {
+    const blocked = await beginBlocked('keep');
+    await runUrgently('keep', 'RestoreObjects');
+    assert.equal(await blocked.result(), 'keep');
+  });
+
+  test('fences off an operation that cannot make way for a restore', { timeout: 60_000 }, async () => {
+    const stuck = await stage.begin('stuck', 'holder', undefined, 'ToyStuck');
+    await stage.waitUntilHolding(stuck);
+    await runUrgently('stuck', 'EtcdRestore');
+    stage.release(stuck);
+    assert.match(await failureOf(stuck), /has lost its lock on zone "stuck"/);
+  });
 
   test('continues as new on its own and keeps its queue', async () => {
     const keeper = await stage.startKeeper('long', 20);

@@ -43,3 +43,20 @@ export const ToyLast = (raw: unknown): Promise<number> =>
       summary: 'acting',
     });
   });
+
+export const EtcdRestore = ToyHolder;
+export const RestoreObjects = ToyHolder;
+
+/** Asks a question whose default is the name of the zone. */
+export const ToyBlocked = (raw: unknown): Promise<string> =>
+  runOperation(row, raw, (operation, { zone }) =>
+    operation.ask({ id: 'toy', text: '?', choices: ['retry', zone], default: zone }),
+  );
+
+/** Like `ToyHolder`, but an abort does not end its mutation. */
+export const ToyStuck = (raw: unknown): Promise<number> =>
+  runOperation(row, raw, (operation) =>
+    operation.passCommitPoint('it acts', () =>
+      scheduleActivity<number>('toy.act', [{ lease: operation.lease }], SHORT_ACTIVITY_OPTIONS),
+    ),
+  );

@@ -167,6 +167,17 @@ suite('the zone watch', () => {
     assert.deepEqual((await says((watched) => !('i-border-0' in watched.failed))).done, done);
   });
 
+  test('asks about a machine whose replacement failed over an hour ago', async (t) => {
+    const { said: reported } = await watch(
+      t,
+      'zone15',
+      { failed: { 'i-worker-0': 'no capacity' } },
+      { off: ['worker-0'] },
+    );
+    assert.equal((await inputOf('replace-zone15-worker-0')).doubt, 'its last replacement failed');
+    reported.off = [];
+  });
+
   test('reports a machine that one source finds unresponsive, and replaces it once two do', async (t) => {
     const { said: reported, says } = await watch(t, 'zone03');
     reported.silent = { border: ['i-worker-1'] };

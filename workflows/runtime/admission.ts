@@ -20,6 +20,9 @@ import { lockReplySignal } from './messages.ts';
 import type { Operation } from './operation.ts';
 import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
+import { MAKE_WAY_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
+import { hasEnded } from '../../domain/operations/states.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 
@@ -42,7 +45,7 @@ type FinalAnswer =
  * Creates an operation's client for the zone lock. The lock is requested by an activity and granted by a signal, so
  * the operation and the lock manager never block on each other, and either can be temporarily unavailable.
  */
-export function createZoneLockClient(operation: Operation): ZoneLockClient {
+export function createZoneLockClient(operation: Operation, abort: () => void): ZoneLockClient {
   let asked = false;
   let end: FinalAnswer | undefined;
   let by: LockBlocker | undefined;
@@ -51,7 +54,8 @@ export function createZoneLockClient(operation: Operation): ZoneLockClient {
     // Meant for an earlier operation with this workflow id, or sent by a user: the Temporal UI offers this signal too.
     if (answer?.operation !== operation.id) return;
     if (answer.kind === 'in line') by = answer.by;
-    else end ??= answer;
+    else if (answer.kind !== 'make way') end ??= answer;
+    else if (fence !== undefined) makeWay(operation, truncate(String(answer.to), 200), abort);
   });
   const answered = () => end !== undefined;
   const ask = (request: LockRequest) =>
@@ -148,13 +152,23 @@ function requestOf(operation: Operation): LockRequest | undefined {
     startedAt: workflowInfo().startTime.toISOString(),
     wait: whenHeld === 'wait',
     ...(conflicts === 'services' ? lockScopeOf(operation.input) : {}),
-    ...(isUrgent(type, operation.input) ? { urgent: true } : {}),
+    ...urgencyOf(type, operation.input),
     ...(parent === undefined ? {} : { under: parent.workflowId }),
   };
 }
 
-/** Restores and repairs. `service rollback` marks its roll. */
-const URGENT_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects', 'NodeReplace'];
-
-const isUrgent = (type: string, input: object): boolean =>
-  URGENT_TYPES.includes(type) || ('urgent' in input && input.urgent === true);
+/** Ends the operation as soon as that is safe, so that an urgent one gets the lock. */
+function makeWay(operation: Operation, to: string, abort: () => void): void {
+  const { status } = operation;
+  const { question, phase, noReturn } = status;
+  if (operation.keepsLock || hasEnded(phase)) return;
+  operation.isMakingWay = true;
+  const sender = { actor: to, reason: MAKE_WAY_REASON };
+  // An abort would undo what the operation keeps by default, and does not reach a commit point or a rollback.
+  if (question && (question.default === 'keep' || noReturn !== undefined || phase === 'undoing'))
+    return status.decided({ question: question.id, choice: question.default, ...sender });
+  if (noReturn !== undefined) status.resume();
+  if (phase === 'undoing' || status.decisions.some(({ question: id }) => id === 'abort')) return;
+  status.decided({ question: 'abort', choice: 'abort', ...sender });
+  abort();
+}

@@ -21,6 +21,9 @@ export class RunControl implements QuestionContext {
   readonly undos = new UndoStack();
   /** While `skippable` runs: what a user who skips a failed step does without. */
   skipping: string | undefined;
+  /** Set while the zone is of no use to any other operation, however urgent. */
+  keepsLock = false;
+  isMakingWay = false;
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
   #onFailure: OperationInput['onFailure'];
@@ -71,6 +74,17 @@ export class RunControl implements QuestionContext {
   end(reason: TemporalFailure): TemporalFailure {
     this.#ending ??= reason;
     return this.#ending;
+  }
+
+  /** Runs steps after a failure or an abort, without questions. */
+  async despiteEnding<T>(body: () => Promise<T>): Promise<T> {
+    const [ending, onFailure] = [this.#ending, this.#onFailure];
+    [this.#ending, this.#onFailure] = [undefined, 'keep'];
+    try {
+      return await body();
+    } finally {
+      [this.#ending, this.#onFailure] = [ending, onFailure];
+    }
   }
 
   /** Waits while the operation is paused. Throws if it was aborted, or another step's failure is ending it. */

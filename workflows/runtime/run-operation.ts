@@ -44,7 +44,7 @@ export async function runOperation<S extends InputSchema, R>(
   const status = new OperationStatus(input);
   const root = new CancellationScope();
   const operation: Operation = new Operation(row, input, status, () => admission.fence);
-  const admission = createZoneLockClient(operation);
+  const admission = createZoneLockClient(operation, () => root.cancel());
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
     // At a commit point, `passCommitPoint` applies the abort once that is safe.

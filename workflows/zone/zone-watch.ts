@@ -37,6 +37,7 @@ import {
   UNRESPONSIVE_STATE,
   machineStateText,
   findDownMachines,
+  isConfirmedDown,
   type DownMachine,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
@@ -54,6 +55,7 @@ import {
   buildZoneWatchStatus,
   type ZoneWatchState,
 } from './watch-state.ts';
+import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
 
 /** History length, in events, at which ZoneWatch continues as new. It is reached after about five hours. */
 const MAX_EVENTS = 400;
@@ -91,6 +93,7 @@ async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined>
     publishZoneWatchStatusIfChanged(buildZoneWatchStatus(state, judged.because, monitor.unhealthy));
     // Results from before a replacement are stale afterwards, so the next run starts over.
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
+    judged = withQuestionAboutFailure(state, judged);
     if (judged.ask !== undefined)
       state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''), seen);
     if (judged.ask !== undefined && patched(KEEPS_ASKING))
@@ -98,6 +101,19 @@ async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined>
     state = await checkDriftWhenDue(state);
   }
   return state;
+}
+
+const ASKS_AFTER_FAILURE = 'watch-asks-after-failure';
+
+/** A failed replacement is not repeated by itself, but a user is asked about it for as long as the machine is down. */
+function withQuestionAboutFailure(
+  { off, failed }: ZoneWatchState,
+  judged: ReplacementDecision,
+): ReplacementDecision {
+  const ask = off.find((one) => isConfirmedDown(one) && one.instanceId in failed);
+  if (ask === undefined || judged.ask || judged.againMs !== undefined || !patched(ASKS_AFTER_FAILURE))
+    return judged;
+  return { ask, because: 'its last replacement failed' };
 }
 
 /** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
@@ -250,11 +266,17 @@ export async function replaceFailedMachine(
     return (then) => ({ ...then, ...remembered, done });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
+    // One that made way before it had added a machine has not failed, and is started again.
+    if (new RegExp(`(was undone|was created) \\(.*${MAKE_WAY_REASON}`).test(reasonOf(error)))
+      return (then) => then;
+    // The first question comes an hour later: its operation has the id that a user's own repair needs.
+    const asked = patched(ASKS_AFTER_FAILURE) && { asked: off.instanceId, askedAt: Date.now() };
     // If a user has already started this replacement, it does not count toward the limit on automatic replacements.
     const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';
     return (then) => ({
       ...then,
       ...remembered,
+      ...asked,
       ...(isStartedByUser ? {} : { done }),
       failed: { ...then.failed, [off.instanceId]: reasonOf(error) },
     });

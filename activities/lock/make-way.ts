@@ -1,0 +1,49 @@
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import type { Explanation } from '../../domain/explain.ts';
+import { holdsLock, type LockRequest, type LockState } from '../../domain/lock/leases.ts';
+import { LOCK_MANAGER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
+import { scopesConflict } from '../../domain/lock/scope.ts';
+import { losesLease, mustMakeWay, URGENT_WAITS, type UrgentWaits } from '../../domain/lock/urgency.ts';
+import { temporalNow } from '../runtime/clock.ts';
+import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
+
+/** What the attempts of `keeper.ask` remember about a holder. */
+interface Seen {
+  readonly since: number;
+  readonly toldAt?: number;
+  /** What the holder waited for when it was last told. Telling it each time would fill its history. */
+  readonly toldDuring?: string;
+}
+
+/** Tells the holders that block an urgent request to make way. Returns those whose lease is to be revoked. */
+export async function askHoldersToMakeWay(
+  temporal: Client,
+  holding: LockState,
+  request: LockRequest,
+  waits: UrgentWaits = URGENT_WAITS,
+): Promise<string[]> {
+  if (request.interrupts === undefined || !request.wait || holdsLock(holding, request)) return [];
+  const holders = holding.holders.filter((one) => holdsLock(holding, one) && scopesConflict(one, request));
+  if (holders.some(({ workflowId }) => workflowId === request.under)) return [];
+  const details = lastHeartbeatDetails() as { readonly holders?: Record<string, Seen> } | undefined;
+  const [seen, nowMs]: [Record<string, Seen>, number] = [{}, temporalNow()];
+  const revokes: string[] = [];
+  for (const { operation, workflowId } of holders) {
+    const before = (seen[operation] = details?.holders?.[operation] ?? { since: nowMs });
+    const handle = temporal.workflow.getHandle(workflowId);
+    try {
+      const status = (await handle.describe()).memo?.['explain'] as Explanation | undefined;
+      if (!status || !mustMakeWay(status, request, { waitedMs: nowMs - before.since, nowMs }, waits))
+        continue;
+      const toldDuring = status.question?.id ?? status.paused?.since ?? '';
+      const message: LockReply = { operation, kind: 'make way', to: request.workflowId };
+      if (toldDuring !== before.toldDuring) await handle.signal(LOCK_MANAGER_MESSAGES.answer, message);
+      seen[operation] = { toldAt: nowMs, ...before, toldDuring };
+      if (losesLease(status, request, nowMs - (before.toldAt ?? nowMs), waits)) revokes.push(operation);
+    } catch (error) {
+      if (!(error instanceof WorkflowNotFoundError)) throw error;
+    }
+  }
+  sendHeartbeat({ ...details, holders: seen });
+  return revokes;
+}

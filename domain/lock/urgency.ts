@@ -1,0 +1,73 @@
+/**
+ * How urgent work gets past an operation that holds the lock. The holder is told to make way: it ends as after an abort, or
+ * takes its question's default. If it still has the lock some minutes later, a restore or a repair revokes its lease.
+ */
+import { MINUTE } from '../durations.ts';
+import type { Explanation } from '../explain.ts';
+import type { LockRequest, OperationLiveness } from './leases.ts';
+
+export const MAKE_WAY_REASON = 'urgent work needs the zone lock';
+
+const RECOVERY_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects', 'NodeReplace'];
+
+/** There is no working zone to recover while one of these runs. */
+const UNINTERRUPTED_TYPES: readonly string[] = ['CreateZone', 'DestroyZone', 'WipeZone', 'AdoptZone'];
+
+export const URGENT_WAITS = {
+  /** A restore discards what the holder does to the cluster, so it waits only for one that is about to finish. */
+  restoreMs: MINUTE,
+  othersMs: 10 * MINUTE,
+  /** How long a holder gets for its rollback. That cannot finish if it needs the etcd that awaits the restore. */
+  rollbackMs: 3 * MINUTE,
+};
+export type UrgentWaits = typeof URGENT_WAITS;
+
+/** Decides from an operation's input. The client sets `urgent` for a rollback, and to replace a machine that is down. */
+export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgent' | 'interrupts'> {
+  // The machine that a zone watch sees down may have been stopped by the holder.
+  if ('onlyOff' in input && input.onlyOff === true) return { urgent: true, interrupts: 'idle' };
+  if ('urgent' in input && input.urgent === true) return { urgent: true, interrupts: 'any' };
+  if (type === 'NodeReplace') return { urgent: true };
+  return RECOVERY_TYPES.includes(type) ? { urgent: true, interrupts: 'any' } : {};
+}
+
+/** @param waitedMs how long the request has waited for this holder */
+export function mustMakeWay(
+  { type, state, question, paused }: Pick<Explanation, 'type' | 'state' | 'question' | 'paused'>,
+  request: Pick<LockRequest, 'type' | 'interrupts'>,
+  { waitedMs, nowMs }: { readonly waitedMs: number; readonly nowMs: number },
+  waits: UrgentWaits = URGENT_WAITS,
+): boolean {
+  if (request.interrupts === undefined || UNINTERRUPTED_TYPES.includes(type)) return false;
+  if (request.type === 'EtcdRestore' && waitedMs >= waits.restoreMs) return true;
+  if (paused || state === 'undoing') return true;
+  if (question) return Date.parse(question.deadline) - nowMs > MINUTE;
+  if (RECOVERY_TYPES.includes(type)) return false;
+  return state === 'blocked' || (request.interrupts === 'any' && waitedMs >= waits.othersMs);
+}
+
+/**
+ * A rollback can be stuck on what the urgent operation is there to repair. A restore never loses its lease.
+ *
+ * @param toldMs how long ago the holder was told to make way
+ */
+export function losesLease(
+  holder: Pick<Explanation, 'type' | 'state'>,
+  { type }: Pick<LockRequest, 'type'>,
+  toldMs: number,
+  waits: UrgentWaits = URGENT_WAITS,
+): boolean {
+  if (holder.type === 'EtcdRestore') return false;
+  if (type === 'EtcdRestore') return toldMs >= waits.rollbackMs;
+  return type === 'NodeReplace' && holder.state === 'undoing' && toldMs >= waits.othersMs;
+}
+
+/** A holder whose lease a running operation revokes is treated like a terminated one: its requests may be in flight. */
+export function withRevocations(
+  lives: ReadonlyMap<string, OperationLiveness>,
+  requests: readonly LockRequest[],
+): ReadonlyMap<string, OperationLiveness> {
+  const isRunning = (operation: string): boolean => lives.get(operation) === 'at work';
+  const revoked = requests.flatMap(({ operation, revokes = [] }) => (isRunning(operation) ? revokes : []));
+  return new Map([...lives, ...revoked.filter(isRunning).map((operation) => [operation, 'lost'] as const)]);
+}
