@@ -31,6 +31,7 @@ import {
   type ZoneServicesLocation,
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { committedSpecOf } from '../../domain/services/state/restored.ts';
 
 export interface ServicesRecordUpdate extends ZoneServicesLocation {
   readonly at: string;
@@ -66,9 +67,16 @@ export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       const signal = Context.current().cancellationSignal;
       const readState = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
       const [old, next] = await Promise.all([readState(from), readState(to)]);
-      const { digest, text } = serializeServicesSpec(
-        withOAuth2ClientVersions(next, recordedServiceSpecs(old)),
-      );
+      const specs = { ...recordedServiceSpecs(old) };
+      for (const [service, one] of Object.entries(old.recorded)) {
+        const { stored } = await readServiceRevisions(
+          s3,
+          { bucket, key: revisionsKey(from, service) },
+          signal,
+        );
+        specs[service] = committedSpecOf(one, stored?.revisions ?? []).spec;
+      }
+      const { digest, text } = serializeServicesSpec(withOAuth2ClientVersions(next, specs));
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);
       return digest;
     },

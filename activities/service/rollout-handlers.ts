@@ -31,6 +31,7 @@ import {
 } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
+import { deleteStrandedPods } from './dead-machines.ts';
 
 type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
@@ -78,6 +79,7 @@ export function serviceGenerationHandler(
           namespace: SERVICES_NAMESPACE,
           body: { propagationPolicy: 'Foreground', preconditions: { uid: set.uid } },
         });
+      await deleteStrandedPods(cluster, plan);
       const { length } = await listInstancePods(cluster, service, generation);
       throw new NotYet(
         `waiting until StatefulSet ${name} and its ${length} instances have terminated`,
@@ -131,6 +133,7 @@ export function serviceScaleUpHandler(
       await deregisterAndDrain(cluster, access, plan, set, pollMs);
       const replicas = remainingReplicas(set, plan);
       if (set.replicas > replicas) await patchStatefulSet(cluster, ref.id, { replicas });
+      await deleteStrandedPods(cluster, plan);
       const pods = await listPodsToRemove(cluster, set, plan);
       if (pods.length > 0)
         throw new NotYet(

@@ -13,6 +13,7 @@ import {
 } from '../../domain/discovery/keys.ts';
 import { readServices, routeWeights } from '../../domain/discovery/layout.ts';
 import {
+  borderSchema,
   definitionSchema,
   skippedKeySchema,
   routerReportSchema,
@@ -25,6 +26,7 @@ import { refuseNewerFormat } from '../../domain/store/formats.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
+import { isBorderDead } from './dead-machines.ts';
 
 /** A consistent snapshot, from the discovery etcd, of a service's routing data and each router's progress. */
 export interface ServiceRouting {
@@ -41,7 +43,7 @@ export interface ServiceRouting {
   /** When the service lost all its registrations in discovery, if it has. Routers then keep its last known routes. */
   readonly frozenSince: string | undefined;
   /**
-   * Router reports by machine. Every border is included, with `undefined` if its router does not report. Worker nodes
+   * Router reports by machine. Every border that is not dead is included, with `undefined` if its router does not report. Worker nodes
    * are only included if they report: a removed node routes nothing, and a new one starts with current data.
    */
   readonly routers: ReadonlyMap<string, RouterReport | undefined>;
@@ -93,7 +95,9 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
       revision: Number(changed?.[0]?.mod_revision ?? 0),
       frozenSince: frozen?.[0] && sinceOf(frozen[0].value.toString()),
       routers: new Map([
-        ...(borders ?? []).map(({ key }) => [lastOf(key), reports.get(lastOf(key))] as const),
+        ...(await withoutDeadBorders(borders ?? [], reports)).map(
+          ({ key }) => [lastOf(key), reports.get(lastOf(key))] as const,
+        ),
         ...nodeReports,
       ]),
       definition,
@@ -102,6 +106,20 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
         : reasonOf(service, problems?.[0]?.value.toString()),
     };
   });
+
+async function withoutDeadBorders(
+  borders: readonly IKeyValue[],
+  reports: ServiceRouting['routers'],
+): Promise<readonly IKeyValue[]> {
+  if (reports.size === 0) return borders;
+  const areDead = await Promise.all(
+    borders.map(async ({ key, value }) => {
+      const address = borderSchema.safeParse(parseJsonOrText(value.toString())).data?.privateIp;
+      return !reports.has(lastOf(key)) && address !== undefined && isBorderDead(address);
+    }),
+  );
+  return borders.filter((_, at) => !areDead[at]);
+}
 
 function standbyInstances(view: ServiceRoute | undefined): ReadonlySet<number> {
   const weights = view && routeWeights(view);

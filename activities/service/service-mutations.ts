@@ -21,6 +21,7 @@ import {
   clearUndoAnnotations,
 } from './stateful-sets.ts';
 import { changeTrafficSplit, trafficMutations } from './traffic.ts';
+import { deleteStrandedPods } from './dead-machines.ts';
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
@@ -42,6 +43,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         const replicas = remainingReplicas(set, { first }) + count;
         if (set.replicas < replicas) await patchStatefulSet(cluster(), set.name, { replicas });
         const api = cluster();
+        await deleteStrandedPods(api, instances);
         await retryCheckOnPodChanges(access, instances, (pods, isLast) =>
           requireHealthyServiceInstances(api, instances, pods, health, isLast),
         );

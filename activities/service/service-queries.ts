@@ -23,6 +23,7 @@ import { readEffectiveRouting } from './current-routing.ts';
 import { metricGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
 import { soakQueries } from './soak.ts';
+import { lostNodes } from './dead-machines.ts';
 
 export const serviceQueries = (access: ServicesAccess) => ({
   /** Returns a service's generations, definition and autoscalers. */
@@ -103,12 +104,13 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
       },
     ),
 
-    /** Waits until the instances' pods are gone. */
+    /** Waits until the instances' pods are gone, except those on a node that cannot confirm it. */
     'service.stopped': asActivity(
       'wait for instances to terminate',
       async ({ service, generation, first }: ServiceInstanceRange) => {
+        const lost = await lostNodes(cluster());
         await retryCheckOnPodChanges(access, { service, generation }, (all) => {
-          const pods = all.filter(({ number }) => number >= first);
+          const pods = all.filter(({ number, node }) => number >= first && !lost.includes(node));
           if (pods.length > 0)
             throw new NotYet(
               `waiting until ${pods.map(({ name }) => name).join(', ')} have terminated`,

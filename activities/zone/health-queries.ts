@@ -16,7 +16,7 @@ import {
   type Director,
 } from '../../domain/zone/state/health.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { instanceIdOfNode, nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
+import { hasStoppedReporting, instanceIdOfNode, nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { discoveryQueries } from '../service/discovery-queries.ts';
 import type { etcdMemberQueries } from '../etcd/member-queries.ts';
@@ -143,10 +143,6 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], ho
     unheard: workers.filter(({ node }) => hasStoppedReporting(node)).map(({ instanceId }) => instanceId),
   };
 }
-
-/** True if the kubelet has stopped reporting, as opposed to reporting that it is not ready. */
-const hasStoppedReporting = ({ status }: V1Node): boolean =>
-  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown';
 
 const formatFailures = (failed: readonly { readonly machine: string; readonly why: string }[]): string[] =>
   failed.map(({ machine, why }) => `${machine}: ${why}`);

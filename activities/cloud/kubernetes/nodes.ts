@@ -82,3 +82,7 @@ export async function patchNode(
     fieldManager: 'zonewright',
   });
 }
+
+/** True if the kubelet has stopped reporting, as opposed to reporting that it is not ready. */
+export const hasStoppedReporting = ({ status }: V1Node): boolean =>
+  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown';
