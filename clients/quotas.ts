@@ -103,7 +103,7 @@ async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<Quo
 
 /**
  * Checks that the needed resources fit the account's quotas, and returns the usage. The check is skipped if Service
- * Quotas denies access or is down; EC2 still enforces the quotas.
+ * Quotas denies access, throttles or is down; EC2 still enforces the quotas.
  *
  * @throws {InvalidInput} listing the quotas that would be exceeded
  */
@@ -114,7 +114,12 @@ export async function assertWithinQuotas(
   needs: QuotaNeeds,
 ): Promise<QuotaUsage[]> {
   const uses = await quotaUses(aws, place, needs).catch((error: unknown) => {
-    if (['AccessDeniedException', 'ServiceException'].includes((error as Error).name)) return [];
+    if (
+      ['AccessDeniedException', 'ServiceException', 'TooManyRequestsException'].includes(
+        (error as Error).name,
+      )
+    )
+      return [];
     throw error;
   });
   const issues = issuesOf(uses);

@@ -8,7 +8,7 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
-import { awsConnectionOf, replicaConnectionOf, type Connection } from './roles.ts';
+import { awsConnectionOf, replicaConnectionOf, withReloadedCredentials, type Connection } from './roles.ts';
 import type { ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 
@@ -51,6 +51,25 @@ export const withAws = <T>(
   body: (aws: AwsClients) => Promise<T>,
   role?: WorkerRole,
 ): Promise<T> => withClients(context, awsClientConfig(context, role), body);
+
+/**
+ * Like `withAws`, for a server beside the Temporal workers. It reads renewed credentials, and uses the `aws` worker's role
+ * if it may, because the machine's own credentials might allow nothing else.
+ */
+export async function withServerAws<T>(
+  context: ZonewrightContext,
+  body: (aws: AwsClients) => Promise<T>,
+): Promise<T> {
+  const [own, asRole] = [
+    withReloadedCredentials(awsConnectionOf(context)),
+    withReloadedCredentials(awsConnectionOf(context, 'aws')),
+  ];
+  const credentials: typeof own.credentials = () =>
+    asRole
+      .credentials()
+      .catch((error: Error) => (NOT_PERMITTED.has(error.name) ? own.credentials() : Promise.reject(error)));
+  return withClients(context, withTimeouts({ ...own, credentials }), body);
+}
 
 /** Like `withAws`, for the region and account of the context's replica. */
 export const withReplicaAws = <T>(
@@ -125,6 +144,14 @@ const NOT_PERMITTED = new Set([
   'Forbidden',
 ]);
 
+/** Whether there are no credentials, or AWS has rejected them. */
+export const areCredentialsBad = (error: unknown): boolean =>
+  error instanceof Error && (BAD_CREDENTIALS.has(error.name) || areCredentialsBad(error.cause));
+
+/** The SDK cannot ask for a code, and would need a new one for each command. The AWS CLI keeps the session. */
+const MFA_ADVICE =
+  'a second profile with "credential_process = aws configure export-credentials --profile <the profile with mfa_serial>"';
+
 /** Converts network, credential and permission errors to `ClientError`. Returns any other error unchanged. */
 export function asClientError(context: ZonewrightContext, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof ClientError) return error;
@@ -138,7 +165,9 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
   if (BAD_CREDENTIALS.has(error.name)) {
     return new ClientError(EXIT.usage, `Cannot use the AWS credentials of context "${context.name}"`, {
       cause: error,
-      expectation: `valid credentials${context.aws.profile === undefined ? '' : ` in profile "${context.aws.profile}"`}; if they have expired, run "zonewright context login"`,
+      expectation: /multi-factor/.test(error.message)
+        ? MFA_ADVICE
+        : `valid credentials${context.aws.profile === undefined ? '' : ` in profile "${context.aws.profile}"`}; if they have expired, run "zonewright context login"`,
     });
   }
   if (NOT_PERMITTED.has(error.name)) {

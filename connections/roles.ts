@@ -45,7 +45,9 @@ function stsWithCurrentFiles(own: Connection): STSClient {
 }
 
 /** For a process that runs for long. Credentials in a file have no expiry, but their user can replace them. */
-export function withReloadedCredentials(connection: Connection): Connection {
+export function withReloadedCredentials(
+  connection: Connection,
+): Connection & Pick<STSClient['config'], 'credentials'> {
   const credentials = async () => {
     const sts = stsWithCurrentFiles(connection);
     const found = await sts.config.credentials().finally(() => sts.destroy());

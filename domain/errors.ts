@@ -97,7 +97,7 @@ export class NotYet extends ZonewrightError {
 const withoutSecrets = (issue: InputIssue): InputIssue => ({
   ...issue,
   path: redactUrls(issue.path),
-  value: redactValue(issue.value),
+  value: issue.path.startsWith('aws.credentials') && issue.value ? '***' : redactValue(issue.value),
   ...(issue.source === undefined ? {} : { source: String(redactValue(issue.source)) }),
   expected: redactUrls(issue.expected),
 });

@@ -27,6 +27,8 @@ import {
   requireAwsResponseField,
 } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
+import { parentDomain } from '../../domain/network/dns.ts';
+import { drawnDelegationSets } from '../../domain/zone/dns/delegation.ts';
 
 type Ref = RefOf<'hosted-zone'>;
 
@@ -165,21 +167,22 @@ export const delegationSetHandler = ({
 > => ({
   shared: true,
 
-  async describe(plan, { signal }) {
-    const sets = await allPages(async (Marker) => {
-      const command = new ListReusableDelegationSetsCommand(Marker ? { Marker } : {});
-      const page = await route53.send(command, { abortSignal: signal });
-      return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
-    });
-    return sets
-      .filter(({ CallerReference }) => CallerReference === plan.callerReference)
-      .map((set) => ({ ref: refOf(set), owned: true, attempt: 0, mismatch: [] }));
+  async describe({ callerReference }, { owner, signal }) {
+    const [set] = await listDrawnSets(route53, callerReference, signal);
+    if (set === undefined || (await overlapsParent(route53, set, owner.environment, signal))) return [];
+    return [{ ref: refOf(set), owned: true, attempt: 0, mismatch: [] }];
   },
 
-  async create(plan, { signal }) {
-    const command = new CreateReusableDelegationSetCommand({ CallerReference: plan.callerReference });
-    const { DelegationSet } = await route53.send(command, { abortSignal: signal });
-    return refOf(requireAwsResponseField(DelegationSet, 'DelegationSet'));
+  async create({ callerReference }, { owner, signal }) {
+    for (let draw = (await listDrawnSets(route53, callerReference, signal)).length + 1; ; draw++) {
+      const CallerReference = draw === 1 ? callerReference : `${callerReference}-${draw}`;
+      const created = await route53.send(new CreateReusableDelegationSetCommand({ CallerReference }), {
+        abortSignal: signal,
+      });
+      const set = requireAwsResponseField(created.DelegationSet, 'DelegationSet');
+      if (draw >= MAX_DRAWS || !(await overlapsParent(route53, set, owner.environment, signal)))
+        return refOf(set);
+    }
   },
 
   /** Does nothing: parent domains delegate to the set's name servers, and a new set would get different ones. */
@@ -194,3 +197,37 @@ const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
   id: requireAwsResponseField(set.Id, 'Id').split('/').at(-1) ?? '',
   nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),
 });
+
+const MAX_DRAWS = 10;
+
+async function listDrawnSets(
+  route53: Route53Client,
+  reference: string,
+  abortSignal: AbortSignal,
+): Promise<DelegationSet[]> {
+  const sets = await allPages(async (Marker) => {
+    const page = await route53.send(new ListReusableDelegationSetsCommand(Marker ? { Marker } : {}), {
+      abortSignal,
+    });
+    return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
+  });
+  return drawnDelegationSets(sets, reference);
+}
+
+/** Route 53 refuses a hosted zone that shares a name server with the hosted zone of a parent domain. */
+async function overlapsParent(
+  route53: Route53Client,
+  set: DelegationSet,
+  domain: string,
+  abortSignal: AbortSignal,
+): Promise<boolean> {
+  for (let name = domain; name.includes('.'); name = parentDomain(name))
+    for (const { Id } of await zonesNamed(route53, `${name}.`, abortSignal)) {
+      const parent = await undefinedIfNotFound(
+        route53.send(new GetHostedZoneCommand({ Id }), { abortSignal }),
+      );
+      if (serversOf(parent?.DelegationSet?.NameServers).some((one) => refOf(set).nameServers.includes(one)))
+        return true;
+    }
+  return false;
+}

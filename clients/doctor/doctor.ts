@@ -20,11 +20,12 @@ import {
 } from './permissions.ts';
 import { findPayloadKeyIssues, findWorkersWithOtherKeys, findZonesWithoutProxy } from './payload-keys.ts';
 import { findReplicaIssues, findSealingKeyIssues } from './replica.ts';
-import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
+import { isAccessDenied, isThrottled, type SkippedCheckReporter } from './skipping.ts';
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
 import { temporalNamespaceIssues } from '../setup/temporal.ts';
 import { temporalTlsIssues } from '../temporal-identity.ts';
+import { findChosenSessionNames, sharedRolesOf } from './people.ts';
 
 export interface DoctorIssue extends InputIssue {
   /** Name of the check that failed, e.g. `store`. */
@@ -99,6 +100,8 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
           ['payload keys', () => findPayloadKeyIssues(examiner, roles)],
           ['zones behind the proxy', () => findZonesWithoutProxy(examiner)],
         ];
+  const people: Check[] =
+    sharedRolesOf(context).size === 0 ? [] : [['people', (skip) => findChosenSessionNames(examiner, skip)]];
   const zone: Check[] =
     file === undefined ? [] : [[file, () => validateZoneFile(context, aws, file).then(noIssues)]];
   return [
@@ -108,6 +111,7 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
     ]),
     ['store', () => checkStore(examiner, roles)],
     ...replica,
+    ...people,
     ...encryption,
     ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
     ['availability zones', () => listAvailabilityZones(aws).then(noIssues)],
@@ -189,6 +193,8 @@ async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip
     return outcome(await run((reason) => void skipped.push(reason)));
   } catch (error) {
     if (error instanceof InvalidInput) return outcome(error.issues);
+    if (isThrottled(error))
+      return { check, ran: false, issues: [], skipped: ['AWS is throttling requests; try again later'] };
     if (maySkip && isAccessDenied(error))
       return {
         check,

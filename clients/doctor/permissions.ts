@@ -2,7 +2,7 @@
 import type { Role } from '@aws-sdk/client-iam';
 import { loadEc2Sdk, loadIamSdk, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { workerRoleName } from '../../domain/aws/account-names.ts';
+import { iamNamingOf, workerRoleName } from '../../domain/aws/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { partitionOf } from '../../domain/aws/partitions.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
@@ -35,7 +35,7 @@ export async function findMissingTemporalWorkerPermissions(
 ): Promise<InputIssue[]> {
   const { aws, context, caller, onWorker } = doctor;
   const place = {
-    region: context.aws.region,
+    ...iamNamingOf(context.aws),
     accountId: caller.accountId,
     ...context.store,
     payloadKmsKeys: payloadKmsKeysOf(context),
@@ -106,7 +106,7 @@ async function refusedRole(
 }
 
 /** Reads an IAM role. Returns undefined if it does not exist or the caller is not allowed to read it. */
-async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role | undefined> {
+export async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role | undefined> {
   const { GetRoleCommand, NoSuchEntityException } = loadIamSdk();
   try {
     return (await iam.send(new GetRoleCommand({ RoleName }))).Role;
@@ -127,7 +127,9 @@ export async function temporalWorkerPrincipalArns(
   const named = context.aws.roles?.[host];
   if (named !== undefined) return [named];
   const own = await principalOf(aws, caller.arn);
-  return [...new Set([own, (await readableRole(aws, workerRoleName(host)))?.Arn ?? own])];
+  return [
+    ...new Set([own, (await readableRole(aws, workerRoleName(host, iamNamingOf(context.aws))))?.Arn ?? own]),
+  ];
 }
 
 /** Dry-runs the EC2 actions. Skips conditional statements: a dry run names no real resource, so it meets no condition. */
@@ -154,7 +156,7 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
   return Role?.Arn ?? arn;
 }
 
-/** Returns the actions that IAM's simulator denies. Requests are sequential, because IAM has low rate limits. */
+/** Returns the actions that IAM's simulator denies. */
 async function simulateAll(
   aws: AwsClients,
   place: PolicyAccountContext,
@@ -162,6 +164,8 @@ async function simulateAll(
   statements: readonly PolicyStatement[],
 ): Promise<string[]> {
   const refused: string[] = [];
+  // The simulator rejects the root user, which no IAM policy restricts.
+  if (principal.endsWith(':root')) return refused;
   for (const statement of statements) {
     const pairs = statement.Action.flatMap((action) =>
       arnsForPolicySimulation(action, statement.Resource, place).map((resource) => ({ action, resource })),
@@ -174,6 +178,15 @@ async function simulateAll(
     }
   }
   return refused;
+}
+
+let lastSimulation: Promise<unknown> = Promise.resolve();
+
+/** IAM has low rate limits, so the checks of all roles share one queue. */
+function inTurn<T>(send: () => Promise<T>): Promise<T> {
+  const sent = lastSimulation.then(send);
+  lastSimulation = sent.catch(() => undefined);
+  return sent;
 }
 
 /** Returns the statement's actions that are denied even when its conditions are met. */
@@ -203,7 +216,7 @@ async function simulate(
     // IAM is global, so the simulator does not know the region.
     ContextEntries: [entry('aws:RequestedRegion', region), ...conditions],
   });
-  const { EvaluationResults = [] } = await iam.send(command);
+  const { EvaluationResults = [] } = await inTurn(() => iam.send(command));
   return EvaluationResults.filter(
     ({ EvalDecision, OrganizationsDecisionDetail: organization }) =>
       // Ignore denials by service control policies: the simulator does not evaluate their conditions.

@@ -7,3 +7,7 @@ export const isAccessDenied = (error: unknown): boolean =>
   error instanceof Error &&
   (/^(AccessDenied(Exception)?|UnauthorizedOperation|Forbidden)$/.test(error.name) ||
     isAccessDenied(error.cause));
+
+export const isThrottled = (error: unknown): boolean =>
+  error instanceof Error &&
+  /^(Throttling|TooManyRequests|RequestLimitExceeded)(Exception)?$/.test(error.name);

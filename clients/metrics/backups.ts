@@ -1,6 +1,6 @@
 /** Metrics on each zone's recovery point and restore time, from its backups and their test restores. */
 import { Gauge, Registry } from 'prom-client';
-import { withAws } from '../../connections/aws.ts';
+import { withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -41,7 +41,7 @@ export class BackupMetrics {
     const now = Date.now();
     if (now - this.#readAt < REFRESH_MS) return;
     const { bucket } = this.#context.store;
-    const found = await withAws(this.#context, async (aws) => {
+    const found = await withServerAws(this.#context, async (aws) => {
       // An unreadable manifest fails the collector: skipping the zone would silence its backup alerts.
       const zones = (await listZoneManifests(aws, bucket)).filter(({ state }) => state === 'active');
       return Promise.all(

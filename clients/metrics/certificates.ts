@@ -1,6 +1,6 @@
 /** Metrics on the expiry of each zone's certificates. */
 import { Gauge, Registry } from 'prom-client';
-import { withAws } from '../../connections/aws.ts';
+import { withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
@@ -41,11 +41,14 @@ export class CertificateMetrics {
     const now = Date.now();
     if (now - this.#readAt < REFRESH_MS) return;
     const context = this.#context;
-    const manifests = await withAws(context, (aws) => listZoneManifests(aws, context.store.bucket));
+    const manifests = await withServerAws(context, (aws) => listZoneManifests(aws, context.store.bucket));
     const found = await Promise.all(
       manifests
         .filter(({ state }) => state === 'active')
-        .map(async (manifest) => [manifest.zone, await readZoneCertificates(context, manifest)] as const),
+        .map(
+          async (manifest) =>
+            [manifest.zone, await readZoneCertificates(context, manifest, withServerAws)] as const,
+        ),
     );
     this.#readAt = now;
     this.registry.resetMetrics();

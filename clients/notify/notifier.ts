@@ -1,12 +1,12 @@
 /** Polls an environment's operations and task queues, and sends a notification for each new event. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AwsClients } from '../../connections/aws.ts';
+import { areCredentialsBad, type AwsClients } from '../../connections/aws.ts';
 import { temporalUiLink } from '../../connections/contexts.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { truncate } from '../../domain/text/truncate.ts';
-import { MINUTE } from '../../domain/durations.ts';
+import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
@@ -27,6 +27,7 @@ import {
 } from './outbox.ts';
 import { sendNotification } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
+import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
 
 const POLL_MS = 5_000;
 /** Limit for listing operations. It is higher than any environment is expected to reach. */
@@ -44,6 +45,7 @@ export interface NotifierOptions {
 export class Notifier {
   readonly #options: NotifierOptions;
   #queues: readonly DetectedEvent[] = [];
+  readonly #warnedAt = new Map<string, number>();
   #queuesAt = -Infinity;
 
   constructor(options: NotifierOptions) {
@@ -53,10 +55,26 @@ export class Notifier {
   /** Polls until `signal` is aborted, and returns after the current poll has finished. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.poll().catch((error: unknown) =>
-        this.#options.log(`cannot poll for operation events: ${reasonOf(error)}`),
-      );
+      await this.poll().catch(async (error: unknown) => {
+        this.#options.log(`cannot poll for operation events: ${reasonOf(error)}`);
+        if (areCredentialsBad(error)) await this.#reportCredentials(error);
+      });
       await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  /** Reports once an hour, and past the outbox, which is out of reach without credentials. */
+  async #reportCredentials(error: unknown): Promise<void> {
+    const text = `The AWS credentials do not work, so backups and repairs may have stopped: ${reasonOf(error)}`;
+    const notification = await this.#notificationOf(
+      { key: '', event: 'failed', text },
+      new Date().toISOString(),
+    );
+    for (const receiver of this.#options.receivers) {
+      if (!receiver.events.includes('failed') || Date.now() - (this.#warnedAt.get(receiver.name) ?? 0) < HOUR)
+        continue;
+      if (await this.#deliver({ key: '', receiver, notification, attempts: 1 }))
+        this.#warnedAt.set(receiver.name, Date.now());
     }
   }
 
@@ -205,7 +223,10 @@ function operationEvent(
   if (endedAt !== undefined) {
     if (endedAt < began) return undefined;
     if (state === 'done') return detected('ended', 'done', 'is done');
-    return FAILED.includes(state) ? detected('ended', 'failed', `has ended: ${state}`) : undefined;
+    const hasMadeWay = reported?.decisions.some(({ reason }) => reason === MAKE_WAY_REASON);
+    return FAILED.includes(state) || hasMadeWay
+      ? detected('ended', 'failed', `has ended: ${state}`)
+      : undefined;
   }
   const { question } = reported ?? {};
   if (question) {

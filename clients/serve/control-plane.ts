@@ -12,7 +12,7 @@ import { setUpTemporalNamespace } from '../setup/temporal.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { assertAddressesFree, listenOn } from './addresses.ts';
 import { dataFolder } from './data-folder.ts';
-import { checkHealth, createHealthServer, type HealthReport } from './health.ts';
+import { checkHealth, createCredentialsCheck, createHealthServer, type HealthReport } from './health.ts';
 import {
   auxiliaryProcesses,
   embeddedTemporalProcess,
@@ -21,6 +21,7 @@ import {
   type ServeSettings,
 } from './processes.ts';
 import { SupervisedProcess } from './supervised-process.ts';
+import { programForDatabase } from './temporal-program.ts';
 
 /** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
 const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
@@ -78,19 +79,23 @@ class ControlPlane {
   readonly #stopping = new AbortController();
   readonly #essential: readonly SupervisedProcess[];
   readonly #auxiliary: readonly SupervisedProcess[];
+  readonly #checkCredentials: () => Promise<HealthReport['credentials']>;
   #temporal: SupervisedProcess | undefined;
   #client: Client | undefined;
 
   constructor(settings: ServeSettings, log: (line: string) => void) {
     this.#settings = settings;
     this.#log = log;
+    this.#checkCredentials = createCredentialsCheck(settings.context);
     this.#essential = essentialProcesses(settings).map((one) => new SupervisedProcess(one, log));
     this.#auxiliary = auxiliaryProcesses(settings).map((one) => new SupervisedProcess(one, log));
   }
 
-  health(): Promise<HealthReport> {
-    return checkHealth(this.#client, () =>
-      [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status),
+  async health(): Promise<HealthReport> {
+    return checkHealth(
+      this.#client,
+      () => [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status),
+      await this.#checkCredentials(),
     );
   }
 
@@ -114,10 +119,12 @@ class ControlPlane {
 
   async #startTemporal(): Promise<void> {
     const { signal } = this.#stopping;
-    const program = await obtainToolByName('temporal', {
-      onProgress: createProgressEstimator(this.#log),
-      signal,
-    });
+    const obtain = (): Promise<string> =>
+      obtainToolByName('temporal', {
+        onProgress: createProgressEstimator(this.#log),
+        signal,
+      });
+    const program = await programForDatabase(dataFolder(this.#settings.context.name), obtain, this.#log);
     signal.throwIfAborted();
     this.#temporal = new SupervisedProcess(
       embeddedTemporalProcess(this.#settings.context, program),

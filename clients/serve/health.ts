@@ -1,14 +1,20 @@
 /** The health endpoint of `zonewright serve`. */
 import { createServer, type Server } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@temporalio/client';
+import { areCredentialsBad, withServerAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { getCallerIdentity } from '../account.ts';
 import type { ProcessStatus } from './supervised-process.ts';
 
-const TEMPORAL_TIMEOUT_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 
 export interface HealthReport {
-  /** True if Temporal answers and every process is ready. */
+  /** True if Temporal answers, every process is ready and the AWS credentials are not rejected. */
   readonly healthy: boolean;
   readonly temporal: 'reachable' | 'unreachable';
+  /** `unknown` if AWS does not answer. */
+  readonly credentials: 'valid' | 'rejected' | 'unknown';
   readonly processes: readonly ProcessStatus[];
 }
 
@@ -16,19 +22,39 @@ export interface HealthReport {
 export async function checkHealth(
   client: Client | undefined,
   statuses: () => readonly ProcessStatus[],
+  credentials: HealthReport['credentials'] = 'unknown',
 ): Promise<HealthReport> {
   const reachable = client !== undefined && (await answers(client));
   const processes = statuses();
   return {
-    healthy: reachable && processes.every(({ state }) => state === 'ready'),
+    healthy: reachable && credentials !== 'rejected' && processes.every(({ state }) => state === 'ready'),
     temporal: reachable ? 'reachable' : 'unreachable',
+    credentials,
     processes,
+  };
+}
+
+/** Returns a check that asks STS at most once in `everyMs`. */
+export function createCredentialsCheck(
+  context: ZonewrightContext,
+  everyMs = 30_000,
+): () => Promise<HealthReport['credentials']> {
+  let last: { readonly at: number; readonly found: Promise<HealthReport['credentials']> } | undefined;
+  const check = (): Promise<HealthReport['credentials']> =>
+    withServerAws(context, getCallerIdentity).then(
+      () => 'valid',
+      (error: unknown) => (areCredentialsBad(error) ? 'rejected' : 'unknown'),
+    );
+  return () => {
+    if (last === undefined || performance.now() - last.at >= everyMs)
+      last = { at: performance.now(), found: check() };
+    return Promise.race([last.found, sleep(TIMEOUT_MS, 'unknown' as const, { ref: false })]);
   };
 }
 
 const answers = ({ connection, workflowService, options }: Client): Promise<boolean> =>
   connection
-    .withDeadline(Date.now() + TEMPORAL_TIMEOUT_MS, () =>
+    .withDeadline(Date.now() + TIMEOUT_MS, () =>
       workflowService.describeNamespace({ namespace: options.namespace }),
     )
     .then(

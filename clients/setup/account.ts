@@ -1,5 +1,6 @@
 /** Sets up an AWS account for an environment. A CloudFormation stack creates what is missing; the rest is untouched. */
 import { DescribeStackResourcesCommand, type CloudFormationClient } from '@aws-sdk/client-cloudformation';
+import { GetPolicyCommand, NoSuchEntityException } from '@aws-sdk/client-iam';
 import { DescribeKeyCommand, NotFoundException } from '@aws-sdk/client-kms';
 import { HeadBucketCommand, S3ServiceException } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
@@ -11,6 +12,7 @@ import {
   type RetainedResource,
   type StackTemplate,
 } from '../../domain/iam/account-stack.ts';
+import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
@@ -73,22 +75,29 @@ export async function planAccountSetup(
   const lost = (other === bucket ? RECREATED : (['SealingKey'] as const)).filter(
     (one) => own.includes(one) && !found.includes(one),
   );
+  const { region } = context.aws;
+  const regionalNames = stack
+    ? stack.Outputs?.some(({ OutputKey }) => OutputKey === 'RegionalNames') === true
+    : await exists(
+        aws.iam.send(new GetPolicyCommand({ PolicyArn: permissionsBoundaryArn({ region, accountId }) })),
+      );
   const template = accountStackTemplate({
     ...context.store,
     payloadKmsKeys: payloadKmsKeysOf(context),
-    region: context.aws.region,
+    region,
+    regionalNames,
     accountId,
     domain,
     present: [...present, ...lost],
   });
-  const warnings = lost.map(
-    (one) =>
-      `The ${one === 'Store' ? `bucket "${bucket}"` : `KMS key "${SECRETS_KMS_KEY_ALIAS}"`} no longer exists. This run removes it from the stack; run "zonewright aws setup" again to create a new one.`,
-  );
+  const warnings = lost.map((one) => lostResourceWarning(one, bucket));
   if (storeExists && !found.includes('SealingKey') && (await hasSealedData(aws, bucket)))
     warnings.push(REPLACED_KEY_WARNING);
   return { stack: STACK_NAME, accountId, template, present, warnings };
 }
+
+const lostResourceWarning = (one: RetainedResource, bucket: string): string =>
+  `The ${one === 'Store' ? `bucket "${bucket}"` : `KMS key "${SECRETS_KMS_KEY_ALIAS}"`} no longer exists. This run removes it from the stack; run "zonewright aws setup" again to create a new one.`;
 
 /** The resources that `aws setup` creates again if they were lost. */
 const RECREATED = ['Store', 'SealingKey'] as const;
@@ -136,7 +145,7 @@ export async function exists(request: Promise<unknown>): Promise<boolean> {
     await request;
     return true;
   } catch (error) {
-    if (error instanceof NotFoundException) return false;
+    if (error instanceof NotFoundException || error instanceof NoSuchEntityException) return false;
     throw error;
   }
 }

@@ -137,6 +137,8 @@ export async function executeChangeSet(
   await aws.send(new ExecuteChangeSetCommand({ ChangeSetName: id }));
   let failed: StackEvent | undefined;
   for (;;) {
+    // Read first: until the change set has ended, the stack can still show the status from before it.
+    const execution = await executionStatusOf(aws, id);
     const found = await findStack(aws, StackName);
     const newEvents = (await eventsOf(aws, StackName)).filter(({ EventId }) => !seen.has(EventId));
     for (const event of newEvents.toReversed()) {
@@ -145,12 +147,26 @@ export async function executeChangeSet(
       if (!event.ResourceStatus?.endsWith('_IN_PROGRESS')) onEvent(event);
     }
     const { StackStatus: status = 'DELETE_COMPLETE', Outputs = [] } = found ?? {};
-    if (status === 'CREATE_COMPLETE' || status === 'UPDATE_COMPLETE')
+    const isComplete = status === 'CREATE_COMPLETE' || status === 'UPDATE_COMPLETE';
+    const hasEnded = execution !== 'AVAILABLE' && execution !== 'EXECUTE_IN_PROGRESS';
+    if (hasEnded && isComplete && execution !== 'EXECUTE_FAILED')
       return Object.fromEntries(
         Outputs.map(({ OutputKey = '', OutputValue = '' }) => [OutputKey, OutputValue]),
       );
-    if (!status.endsWith('_IN_PROGRESS')) throw rollbackError(failed, status);
+    if ((hasEnded || failed) && !status.endsWith('_IN_PROGRESS')) throw rollbackError(failed, status);
     await sleep(POLL_MS);
+  }
+}
+
+async function executionStatusOf(
+  aws: CloudFormationClient,
+  id: string | undefined,
+): Promise<string | undefined> {
+  try {
+    return (await aws.send(new DescribeChangeSetCommand({ ChangeSetName: id }))).ExecutionStatus;
+  } catch (error) {
+    if (/does not exist|NotFound/.test(String(error))) return undefined;
+    throw error;
   }
 }
 

@@ -35,9 +35,10 @@ const PROXY_TIMEOUT_MS = 1_500;
 export async function readZoneCertificates(
   context: ZonewrightContext,
   manifest: Pick<ZoneManifest, 'made'>,
+  connect: typeof withAws = withAws,
 ): Promise<ZoneCertificates> {
   const [stored, proxy] = await Promise.all([
-    withAws(context, (aws) => storedCertificates(aws, manifest)).catch((error: unknown) => [
+    connect(context, (aws) => storedCertificates(aws, manifest)).catch((error: unknown) => [
       `machines and CAs: ${reasonOf(error)}`,
     ]),
     proxyCertificate(context),

@@ -19,6 +19,7 @@ import { allPages } from '../../domain/pagination.ts';
 import {
   delegationRecord,
   delegationSetCallerReference,
+  drawnDelegationSets,
   zoneNumbersOfAccount,
   parentDomainIssues,
   type DelegationSet,
@@ -57,9 +58,7 @@ async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<Del
     const page = await route53.send(new ListReusableDelegationSetsCommand({ Marker }));
     return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
   });
-  const found = sets.find(
-    ({ CallerReference }) => CallerReference === delegationSetCallerReference(accountId),
-  );
+  const [found] = drawnDelegationSets(sets, delegationSetCallerReference(accountId));
   if (found === undefined) return null;
   return {
     id: found.Id?.split('/').at(-1) ?? '',

@@ -5,17 +5,34 @@ import type { WorkerRole } from './worker-roles.ts';
 interface AccountRegion {
   readonly region: string;
   readonly accountId: string;
+  /** IAM names are global, so those of a second region's stack end in its region. */
+  readonly regionalNames?: boolean;
 }
 
+type Naming = Omit<AccountRegion, 'accountId'>;
+
+export const iamName = (name: string, naming?: Naming): string =>
+  naming?.regionalNames ? `${name}-${naming.region}` : name;
+
+/** A context tells by its permissions boundary which names its stack uses. */
+export const iamNamingOf = (aws: {
+  readonly region: string;
+  readonly permissionsBoundary?: string;
+}): Naming => ({
+  region: aws.region,
+  regionalNames: aws.permissionsBoundary?.endsWith(`/zonewright/zone-${aws.region}`) === true,
+});
+
 /** The ARN of the managed policy `zone`, the permissions boundary of every role that zonewright creates. */
-export const permissionsBoundaryArn = ({ region, accountId }: AccountRegion): string =>
-  `arn:${partitionOf(region)}:iam::${accountId}:policy/zonewright/zone`;
+export const permissionsBoundaryArn = (place: AccountRegion): string =>
+  `arn:${partitionOf(place.region)}:iam::${place.accountId}:policy/zonewright/${iamName('zone', place)}`;
 
 /** The name of a worker's IAM role. It is outside the path `/zonewright/`, so workers cannot modify it. */
-export const workerRoleName = (host: WorkerRole): string => `zonewright-worker-${host}`;
+export const workerRoleName = (host: WorkerRole, naming?: Naming): string =>
+  iamName(`zonewright-worker-${host}`, naming);
 
-export const workerRoleArn = (host: WorkerRole, { region, accountId }: AccountRegion): string =>
-  `arn:${partitionOf(region)}:iam::${accountId}:role/${workerRoleName(host)}`;
+export const workerRoleArn = (host: WorkerRole, place: AccountRegion): string =>
+  `arn:${partitionOf(place.region)}:iam::${place.accountId}:role/${workerRoleName(host, place)}`;
 
 /** Whether an ARN from GetCallerIdentity is a session of this role. A session's ARN omits the role's path. */
 export function isSessionOfRole(callerArn: string, roleArn: string): boolean {

@@ -40,6 +40,10 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
     /^Client\.(InternalError|InvalidKMSKey\.\w+)$/,
     'EC2 cannot use the KMS key that encrypts the volumes: check its state and its policy',
   ],
+  [
+    /^ConflictingDomainExists$/,
+    'If a parent domain has one of the same name servers, roll back and draw new ones with "aws route53 create-reusable-delegation-set --caller-reference zonewright-<account>-2"',
+  ],
   [/^Unsupported$/, 'Use an instance type that this availability zone offers'],
   [/^InsufficientFreeAddressesInSubnet$/, 'The subnet is full: remove machines that are no longer needed'],
   [

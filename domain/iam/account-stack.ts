@@ -3,14 +3,14 @@
  * environment's hosted zone, and an IAM role and policy for each worker.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
  */
-import { workerRoleName } from '../aws/account-names.ts';
+import { iamName, workerRoleName } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
 import { iamPolicyNamesFor, workerRolesFor } from '../aws/worker-roles.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
 import { storeLifecycleRules } from '../store/lifecycle.ts';
 import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
 
-/** The CloudFormation stack's name. An account has only one such stack, because IAM names are global across regions. */
+/** The CloudFormation stack's name. */
 export const STACK_NAME = 'zonewright';
 
 /** Resources that are retained when the stack is deleted, and that may exist before it is created. */
@@ -72,6 +72,7 @@ export function accountStackTemplate(spec: AccountSpec): StackTemplate {
     Resources: Object.assign({}, ...retained, policies(spec), roles(spec)) as StackTemplate['Resources'],
     Outputs: {
       Bucket: { Value: spec.bucket },
+      ...(spec.regionalNames && { RegionalNames: { Value: 'true' } }),
       ...(spec.present.includes('Domain')
         ? {}
         : { NameServers: { Value: { 'Fn::Join': [',', { 'Fn::GetAtt': ['Domain', 'NameServers'] }] } } }),
@@ -162,7 +163,7 @@ const policies = (spec: AccountSpec): Record<string, StackResource> =>
         `${logicalName(name)}Policy`,
         {
           Type: 'AWS::IAM::ManagedPolicy',
-          Properties: { ManagedPolicyName: name, Path: '/zonewright/', PolicyDocument },
+          Properties: { ManagedPolicyName: iamName(name, spec), Path: '/zonewright/', PolicyDocument },
         },
       ]),
   );
@@ -178,13 +179,13 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
         { 'Fn::If': ['OthersAreTrusted', others, { Ref: 'AWS::NoValue' }] },
       ];
       const Properties = {
-        RoleName: workerRoleName(host),
+        RoleName: workerRoleName(host, spec),
         AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
         ManagedPolicyArns: Object.keys(managedPolicies(host, spec)).map((policy) => ({
           Ref: `${logicalName(policy)}Policy`,
         })),
       };
-      const profile = { InstanceProfileName: workerRoleName(host), Roles: [{ Ref: `${name}Role` }] };
+      const profile = { InstanceProfileName: workerRoleName(host, spec), Roles: [{ Ref: `${name}Role` }] };
       return [
         [`${name}Role`, { Type: 'AWS::IAM::Role', Properties }],
         [`${name}Profile`, { Type: 'AWS::IAM::InstanceProfile', Properties: profile }],

@@ -85,7 +85,7 @@ function bucketProperties(replica: ReplicaSettings): object {
 
 /** Keeps zonewright's roles from removing a copy even if their own policies are widened later. */
 function denyToWorkers(replica: ReplicaSettings): object {
-  const roles = [...WORKER_ROLES.map(workerRoleName), 'zonewright/*'].map(
+  const roles = [...WORKER_ROLES.map((role) => `${workerRoleName(role)}*`), 'zonewright/*'].map(
     (name) => `arn:${partitionOf(replica.region)}:iam::*:role/${name}`,
   );
   return {

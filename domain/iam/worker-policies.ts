@@ -157,6 +157,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
 export interface PolicyAccountContext {
   readonly region: string;
   readonly accountId: string;
+  readonly regionalNames?: boolean;
   readonly bucket: string;
   readonly replica?: ReplicaSettings | undefined;
   /** The ARNs of the KMS keys that protect the payload keys. */
@@ -259,13 +260,6 @@ const RULES: readonly Rule[] = [
   [
     /^kms:CreateAlias$/,
     to(arn('kms', `REGION:ACCOUNT:${SECRETS_KMS_KEY_ALIAS}`), arn('kms', 'REGION:ACCOUNT:key/*')),
-  ],
-  [/^kms:TagResource$/, KEYS],
-  [
-    // Allow deleting only keys without an alias (duplicates from a retried create), never the key that encrypts
-    // secrets.
-    /^kms:ScheduleKeyDeletion$/,
-    (place) => ({ ...KEYS(place), Condition: { Null: { 'kms:ResourceAliases': 'true' } } }),
   ],
   [
     /^kms:/,

@@ -27,7 +27,5 @@ export const authority = defineResourceKind({
     'kms:CreateKey',
     'kms:CreateAlias',
     'kms:ListAliases',
-    'kms:ScheduleKeyDeletion',
-    'kms:TagResource',
   ],
 });

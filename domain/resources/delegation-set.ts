@@ -8,5 +8,10 @@ export const delegationSet = defineResourceKind({
   plan: z.strictObject({ callerReference: z.string().min(1).max(128) }),
   ref: z.object({ id: z.string(), nameServers: z.array(z.string()) }),
   identity: 'name',
-  actions: ['route53:ListReusableDelegationSets', 'route53:CreateReusableDelegationSet'],
+  actions: [
+    'route53:ListReusableDelegationSets',
+    'route53:CreateReusableDelegationSet',
+    'route53:ListHostedZonesByName',
+    'route53:GetHostedZone',
+  ],
 });

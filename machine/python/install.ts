@@ -81,6 +81,10 @@ def apt(session, *arguments):
             return session.run("apt-get", *arguments, env=env)
         except Ended as error:
             said = " ".join(error.facts["said"])
+            errors = [line for line in error.facts["said"] if line.startswith("E: ")]
+            # Debian's images enable backports, which leave the archive years before the release does.
+            if arguments[0] == "update" and errors and all("-backports" in line for line in errors):
+                return session.say("continuing without backports")
             if "Could not get lock" not in said and "Unable to acquire" not in said or time.monotonic() > deadline:
                 raise
             session.say("waiting for apt's lock")

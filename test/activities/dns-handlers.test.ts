@@ -46,6 +46,20 @@ suite('resource handlers for DNS', () => {
     assert.equal((await sets.describe(input)).length, 1);
   });
 
+  test('draws another delegation set if the first shares name servers with a parent domain', async () => {
+    const sets = handlerRunner('delegation-set', delegationSetHandler(cloud.clients));
+    const input = {
+      owner: { ...uniqueOwner('set'), environment: 'prod.unlucky.example' },
+      plan: { callerReference: 'unlucky' },
+    };
+    const first = await sets.create(input);
+    const parent = { Name: 'unlucky.example', CallerReference: 'parent', DelegationSetId: first.id };
+    await cloud.clients.route53.send(new CreateHostedZoneCommand(parent));
+    const second = await sets.create(input);
+    assert.notDeepEqual(second.nameServers, first.nameServers);
+    assert.deepEqual(await sets.create(input), second);
+  });
+
   test('creates a hosted zone once, tags it after a crash, and deletes it with its records', async () => {
     const handler = hostedZoneHandler(cloud.clients);
     const zones = handlerRunner('hosted-zone', handler);

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { spawnSync, type ChildProcess } from 'node:child_process';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -209,3 +211,55 @@ test(
     }
   },
 );
+
+test('setup prepares a second region while the first is unreachable', { skip }, async (t) => {
+  const region = 'eu-west-3';
+  const proxy = createServer((incoming, response) => {
+    const { method, url, headers } = incoming;
+    // IAM and Route 53 are global.
+    if (!new RegExp(`/(${region}|iam|route53)/`).test(headers.authorization)) return response.destroy();
+    const forward = (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+    return incoming.pipe(request(endpoint + url, { method, headers }, forward));
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => proxy.close().closeAllConnections());
+  const context = contextOf('second-store');
+  const write = (aws) =>
+    writeFileSync(
+      join(folder, 'contexts/prod.yaml'),
+      stringify({ ...context, aws: Object.assign(context.aws, aws) }),
+    );
+  write({ region, endpoint: `http://127.0.0.1:${proxy.address().port}` });
+  const { stdout, stderr } = await runWithEnv(
+    env,
+    'aws',
+    'setup',
+    '--yes',
+    '--trust',
+    `arn:aws:iam::${accountId}:root`,
+  );
+  const { aws } = parse((/^aws:\n( .*\n)+/m.exec(stdout) ?? assert.fail(stdout + stderr))[0]);
+  assert.equal(aws.roles.pki, `arn:aws:iam::${accountId}:role/zonewright-worker-pki-${region}`);
+  write(aws);
+  assert.deepEqual((await setUp('--yes')).changes, []);
+  assert.ok(
+    (await runWithEnv(env, 'aws', 'policy', '--host', 'aws')).stdout.includes(`"${aws.permissionsBoundary}"`),
+  );
+});
+
+test('a stale status of the stack does not hide a rollback', async () => {
+  const replies = {
+    DescribeStacksCommand: ['CREATE_COMPLETE', 'CREATE_COMPLETE', 'UPDATE_ROLLBACK_COMPLETE'].map(
+      (StackStatus) => ({ Stacks: [{ StackStatus }] }),
+    ),
+    DescribeChangeSetCommand: [
+      { ExecutionStatus: 'EXECUTE_IN_PROGRESS' },
+      { ExecutionStatus: 'EXECUTE_FAILED' },
+    ],
+  };
+  const aws = { send: async (command) => replies[command.constructor.name]?.shift() ?? {} };
+  await assert.rejects(
+    executeChangeSet(aws, { id: 'change', stack: 'zonewright' }, assert.fail),
+    /rolled back/,
+  );
+});

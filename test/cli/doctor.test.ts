@@ -27,6 +27,7 @@ import {
 } from '../sandbox/aws-proxy-fixture.ts';
 import { createTestUser } from './cli.ts';
 import { runInProcess } from './in-process.ts';
+import { AwsProxyControl } from '../operations/harness/aws-proxy-control.ts';
 
 const BUCKET = 'doctor-store';
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
@@ -85,13 +86,14 @@ const setVersioning = (Status: 'Enabled' | 'Suspended') =>
 
 interface Changes {
   readonly aws?: object;
+  readonly people?: object;
   readonly host?: string;
   /** The role of the machine's instance profile; default: the administrator's credentials. */
   readonly as?: string;
 }
 
 /** Runs a command as a user whose context has the given changes. */
-async function runAsUser(t: TestContext, { aws, host, as }: Changes, ...words: string[]) {
+async function runAsUser(t: TestContext, { aws, host, as, people }: Changes, ...words: string[]) {
   const { env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
@@ -102,6 +104,7 @@ async function runAsUser(t: TestContext, { aws, host, as }: Changes, ...words: s
     zoneProxy: { address, listen: address, ...files, caFile: files.certFile },
     aws: { region: REGION, endpoint: cloud.front.url, roles: { aws: ROLE }, ...aws },
     store: { bucket: BUCKET },
+    people,
     environment: { name: 'dev', domain: 'dev.zonewright.test' },
   };
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
@@ -227,6 +230,34 @@ test('without roles in the context, the roles of the stack are checked for every
     (await diagnosis(t, changes, '--host', 'pki')).shortfalls.map(({ path, value }) => [path, value]),
     [[`permissions of ${workerRoleArns(PLACE).pki}`, ['kms:CreateAlias']]],
   );
+});
+
+test('doctor reports people who can choose each other’s session name', async (t) => {
+  const fixed = { StringLike: { 'sts:RoleSessionName': '${aws:username}' } };
+  for (const [RoleName, Condition, expected] of [
+    ['open', undefined, ['people']],
+    ['fixed', fixed, []],
+  ]) {
+    const { Version, Statement } = JSON.parse(TRUSTS_ACCOUNT);
+    const AssumeRolePolicyDocument = JSON.stringify({ Version, Statement: [{ ...Statement[0], Condition }] });
+    await cloud.front.iam.send(new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument }));
+    const person = (name) => ({
+      aws: `arn:aws:sts::${ACCOUNT}:assumed-role/${RoleName}/${name}`,
+      may: 'view',
+    });
+    assert.deepEqual(
+      (await diagnosis(t, { people: { alice: person('alice'), bob: person('bob') } })).paths,
+      expected,
+    );
+  }
+});
+
+test('a check that AWS throttles is skipped', async (t) => {
+  const proxy = new AwsProxyControl({ awsEndpoint: cloud.front.url });
+  await proxy.fault([{ match: { service: 'iam', action: 'Simulate*' }, effect: { kind: 'throttle' } }]);
+  t.after(() => proxy.clearFaults());
+  const { shortfalls, skipped } = await diagnosis(t, {}, '--host', 'keeper');
+  assert.deepEqual([shortfalls, skipped.map(({ check }) => check)], [[], ['permissions of keeper']]);
 });
 
 test('doctor reports a role in the context that cannot be assumed', async (t) => {

@@ -390,6 +390,11 @@ test(
       );
       return [(await bakeResult(bakeId)).error, readFileSync(join(root, 'opt/library/version'), 'utf8')];
     };
+    const late = makeRootWithOutdatedPackage();
+    writeFileSync(join(late, 'etc/apt/sources.list'), `deb file:${late}/archive bookworm-backports main\n`, {
+      flag: 'a',
+    });
+    assert.deepEqual(await bakeOn(late, 'no-backports', { upgrade: true }), [undefined, '2']);
     assert.deepEqual(await bakeOn(makeRootWithOutdatedPackage(), 'plain', {}), [undefined, '1']);
     assert.deepEqual(await bakeOn(makeRootWithOutdatedPackage(), 'patched', { upgrade: true }), [
       undefined,

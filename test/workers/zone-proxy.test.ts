@@ -29,6 +29,7 @@ import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../m
 import { until } from '../system/until.ts';
 import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { issueProxyCertificate } from './zone-proxy-certificate.ts';
+import { openZoneProxy } from '../../workers/zone-proxy/server.ts';
 
 const NAMESPACE = 'default';
 /** Temporal requires a deadline for long polls. */
@@ -104,6 +105,29 @@ suite('the zone proxy', { timeout: 120_000 }, () => {
     await env.teardown();
     await store[Symbol.asyncDispose]();
     rmSync(home, { recursive: true });
+  });
+
+  test('names the namespace in every call but GetSystemInfo, which Temporal Cloud would refuse', async (t) => {
+    const headers = {};
+    const makeUnaryRequest = (path, _encode, _decode, _request, metadata, _options, done) => {
+      headers[path.split('/').at(-1)] = metadata.get('temporal-namespace');
+      done(null, Buffer.alloc(0));
+      return { cancel() {} };
+    };
+    const { certFile, keyFile } = zoneProxyFiles(home);
+    const own = await openZoneProxy({
+      listen: '127.0.0.1:0',
+      namespace: NAMESPACE,
+      identity: { certificate: readFileSync(certFile), privateKey: readFileSync(keyFile) },
+      temporal: { use: (send) => send({ makeUnaryRequest }), close() {} },
+    });
+    t.after(() => own.close());
+    own.admit(new Map([['zone03', authorities.get('zone03').certificatePem]]));
+    const connection = await Connection.connect({ ...access('zone03'), address: `127.0.0.1:${own.port}` });
+    await connection.workflowService
+      .describeNamespace({ namespace: NAMESPACE })
+      .finally(() => connection.close());
+    assert.deepEqual(headers, { GetSystemInfo: [], DescribeNamespace: [NAMESPACE] });
   });
 
   const access = (zone: string, role: MachineRole = 'border', id = 'operator') => ({

@@ -138,6 +138,8 @@ const senderFor =
       (client) =>
         new Promise((resolve, reject) => {
           const metadata = metadataOf(call, namespace, apiKey);
+          // With an API key, Temporal Cloud refuses this call if it names a namespace.
+          if (method === 'GetSystemInfo') metadata.remove('temporal-namespace');
           const options = { deadline: call.getDeadline() };
           const passed = client.makeUnaryRequest(
             ...([SERVICE + method, passThrough, passThrough, request, metadata, options] as const),

@@ -9,7 +9,6 @@ import {
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { parseStoredDocument } from '../../../domain/store/formats.ts';
-import { TAG_PREFIX } from '../../../domain/resources/resource.ts';
 import {
   holdsSealedData,
   LOST_KEY_REMEDY,
@@ -161,15 +160,12 @@ async function createKeyIfNeverUsed(
 
 /**
  * Creates the KMS key and its alias. CreateKey has no idempotency token, so if Temporal workers race, one gets the
- * alias and the others delete their keys.
+ * alias. The others delete their keys if they may: IAM cannot tell such a key from another team's, so the workers'
+ * policy does not allow it.
  */
 async function createAliasedKey(kms: KMSClient): Promise<void> {
   const create = new CreateKeyCommand({
     Description: 'Seals the keys of zone authorities',
-    Tags: [
-      { TagKey: 'Name', TagValue: 'zonewright' },
-      { TagKey: `${TAG_PREFIX}purpose`, TagValue: 'authorities' },
-    ],
   });
   const { KeyMetadata } = await kms.send(create);
   const KeyId = KeyMetadata?.KeyId;
@@ -177,7 +173,11 @@ async function createAliasedKey(kms: KMSClient): Promise<void> {
     await kms.send(new CreateAliasCommand({ AliasName: SECRETS_KMS_KEY_ALIAS, TargetKeyId: KeyId }));
   } catch (error) {
     // Nothing was encrypted with this key, and a key that is pending deletion costs nothing.
-    await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
+    await kms
+      .send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }))
+      .catch((refusal: unknown) => {
+        if (cloudErrorCode(refusal) !== 'AccessDenied') throw refusal;
+      });
     if (!isAlreadyExists(error)) throw error;
   }
 }

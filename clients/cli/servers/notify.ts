@@ -32,12 +32,12 @@ async function serve(output: Output, { file }: Options): Promise<void> {
   const { readNotificationReceivers } = await import('../../notify/settings.ts');
   const receivers = await readNotificationReceivers(file);
   const { Notifier } = await import('../../notify/notifier.ts');
-  const { withAws } = await import('../../../connections/aws.ts');
+  const { withServerAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   const { waitForShutdownSignal } = await import('../../shutdown-signal.ts');
   const log = (line: string) => output.progress(line);
   await withTemporal((session) =>
-    withAws(session.context, async (aws) => {
+    withServerAws(session.context, async (aws) => {
       const stop = new AbortController();
       const running = new Notifier({ session, aws, receivers, log }).run(stop.signal);
       log(

@@ -3,7 +3,7 @@ import type { Change, CloudFormationClient, StackEvent } from '@aws-sdk/client-c
 import { stringify } from 'yaml';
 import type { AwsClients } from '../../../connections/aws.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
-import { permissionsBoundaryArn, workerRoleArn } from '../../../domain/aws/account-names.ts';
+import { iamName, permissionsBoundaryArn, workerRoleArn } from '../../../domain/aws/account-names.ts';
 import { workerRolesFor } from '../../../domain/aws/worker-roles.ts';
 import { payloadKmsKeysOf } from '../../../domain/payload-encryption.ts';
 import { zoneFileLines } from '../../../domain/resources/dns-records.ts';
@@ -93,7 +93,7 @@ async function propose(output: Output, clients: SetupClients, options: AwsSetupO
   }
   const nameServers = NameServers?.split(',') ?? [];
   const trusted = options.trust ?? (await trustedBy(cloudFormation));
-  const steps = nextSteps(context, accountId, nameServers, trusted.filter(Boolean));
+  const steps = nextSteps(context, setup, nameServers, trusted.filter(Boolean));
   output.result({ ...result, nameServers }, steps);
 }
 
@@ -151,12 +151,12 @@ const lineOf = ({
 /** Formats the user's next steps. They include the `aws.roles` setting only if a principal can assume those roles. */
 function nextSteps(
   context: ZonewrightContext,
-  accountId: string,
+  { accountId, template }: AccountSetup,
   servers: string[],
   trusted: readonly string[],
 ): string {
   const { environment } = context;
-  const place = { region: context.aws.region, accountId };
+  const place = { region: context.aws.region, accountId, regionalNames: 'RegionalNames' in template.Outputs };
   const hosts = workerRolesFor(payloadKmsKeysOf(context));
   const roles = Object.fromEntries(hosts.map((host) => [host, workerRoleArn(host, place)]));
   const settings = stringify({
@@ -170,7 +170,7 @@ function nextSteps(
     settings,
     trusted.length > 0
       ? `Temporal workers with these settings must run as ${trusted.join(' or ')}, or with their own instance profile.`
-      : 'On EC2, give each Temporal worker the instance profile "zonewright-worker-<host>". To use these roles elsewhere, run this command again with --trust.',
+      : `On EC2, give each Temporal worker the instance profile "${iamName('zonewright-worker-<host>', place)}". To use these roles elsewhere, run this command again with --trust.`,
     'Then run "zonewright doctor" to see what is still missing.',
   ].join('\n');
 }

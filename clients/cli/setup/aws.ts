@@ -63,7 +63,8 @@ async function policy(output: Output, { host }: { readonly host?: IamPolicyName 
   const { Account: accountId = '' } = await withAws(context, ({ sts }) =>
     sts.send(new GetCallerIdentityCommand({})),
   );
-  const place = { region: context.aws.region, accountId, ...context.store, payloadKmsKeys };
+  const { iamNamingOf } = await import('../../../domain/aws/account-names.ts');
+  const place = { ...iamNamingOf(context.aws), accountId, ...context.store, payloadKmsKeys };
   const policies = Object.fromEntries(
     names
       .filter((one) => host === undefined || one === host)

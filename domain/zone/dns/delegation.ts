@@ -101,3 +101,17 @@ export const zoneNumbersOfAccount = (hosted: AccountZoneNumbers | undefined): nu
     if (hosted === undefined) return true;
     return typeof hosted === 'string' ? index % 2 === (hosted === 'odd' ? 1 : 0) : hosted.includes(index);
   });
+
+/** The sets that were drawn under a caller reference, newest first. The second one's ends in `-2`. */
+export const drawnDelegationSets = <T extends { readonly CallerReference?: string | undefined }>(
+  sets: readonly T[],
+  reference: string,
+): T[] =>
+  sets
+    .filter(
+      ({ CallerReference: one = '' }) =>
+        one.startsWith(reference) && /^(-\d+)?$/.test(one.slice(reference.length)),
+    )
+    .toSorted((a, b) =>
+      String(b.CallerReference).localeCompare(String(a.CallerReference), 'en', { numeric: true }),
+    );

@@ -115,6 +115,15 @@ export const reservedBorderCidrs = (subnetCidr: string): string[] => {
   return [`${at(8)}/29`, `${at(16)}/30`];
 };
 
+/** The ranges of a private subnet that directors and worker nodes use. The other 14 addresses are for AWS to assign. */
+export function reservedMachineCidrs(subnetCidr: string): string[] {
+  const subnet = parseCidr(subnetCidr);
+  const range = (index: number, prefix: number): string =>
+    `${formatAddress(nthAddressInCidr(subnet, index))}/${prefix}`;
+  const halves = Array.from({ length: Math.max(0, 27 - subnet.prefix) }, (_, n) => range(32 << n, 27 - n));
+  return [range(10, 31), range(20, 30), range(24, 29), ...halves];
+}
+
 /** The maximum number of directors. Their addresses are fixed, so machines can be configured with all of them. */
 export const maxDirectors = ({ director }: { readonly director: { readonly count: number } }): number =>
   Math.max(AVAILABILITY_ZONE_COUNT, director.count);
