@@ -69,7 +69,7 @@ import { restoreQueries } from './etcd/restore-queries.ts';
 import { rotationMutations } from './pki/rotation-mutations.ts';
 import { keyQueries } from './pki/key-queries.ts';
 import { dnsQueries, environmentDnsQueries } from './dns/dns-queries.ts';
-import { driftQueries } from './zone/drift-queries.ts';
+import { automationQueries, driftQueries } from './zone/drift-queries.ts';
 import { imageQueries } from './image/image-queries.ts';
 import { renderedResourceQueries, type storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { instanceQueries, machineQueries } from './machine/machine-queries.ts';
@@ -151,6 +151,7 @@ export const createTemporalActivities = (
   temporal: Client,
   settings: StoreSettings,
 ) => ({
+  ...asReadOnlyActivities(automationQueries(clients, temporal, settings)),
   ...asReadOnlyActivities(policyQueries(clients, temporal, settings)),
   ...guardMutationsWithZoneLock(
     {
@@ -190,6 +191,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof objectRestoreQueries> &
   ReturnType<typeof borderAdminQueries> &
   ReturnType<typeof keyQueries> &
+  ReturnType<typeof automationQueries> &
   ReturnType<typeof policyQueries> &
   ReturnType<typeof recoveryKeyQueries> &
   ReturnType<typeof storedResourceQueries>;

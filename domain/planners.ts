@@ -32,7 +32,7 @@ import { planMachineRemoval } from './zone/operations/remove.ts';
 import { planMachineReplacement } from './zone/operations/replace.ts';
 import { onlyDirector, planRestore } from './zone/operations/restore.ts';
 import { assertDirectorLost } from './zone/operations/restore-checks.ts';
-import type { ControlPlaneState } from './zone/state/control-plane.ts';
+import { withNamedOutages, type ControlPlaneState } from './zone/state/control-plane.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
 import { assertImageFitsUpdate } from './zone/operations/upgrade-kubernetes.ts';
 import { planUpgrade } from './upgrade.ts';
@@ -193,13 +193,16 @@ export const planners = {
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),
 
   EtcdRestore: async (
-    { zone, backup, recover, onlyIfLost }: InputOf<'EtcdRestore'>,
+    { zone, backup, recover, onlyIfLost, avoid }: InputOf<'EtcdRestore'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     const { seen, ...found } = await sources.backup(zone, backup);
     const manifest = await sources.manifest(zone);
-    const isSwap = recover !== true && onlyIfLost === undefined && onlyDirector(manifest) !== undefined;
-    const observed = isSwap ? undefined : await sources.controlPlane(manifest);
+    const isSwap =
+      recover !== true && (onlyIfLost ?? avoid) === undefined && onlyDirector(manifest) !== undefined;
+    const observed = isSwap
+      ? undefined
+      : withNamedOutages(await sources.controlPlane(manifest), manifest, avoid);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
     return { ...planRestore(manifest, found, userData.node, observed), seen };
   },

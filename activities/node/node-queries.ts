@@ -22,6 +22,7 @@ import { listDisruptionBudgets, podsByNode, listPodsOnNode, summarizePod } from 
 import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
+import { dataStoredOnNode } from '../cloud/kubernetes/persistent-volumes.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */
@@ -41,16 +42,19 @@ export const nodeQueries = (access: KubernetesAccess) => {
     'node.look': asActivity(
       'describe the node',
       async (plan: PlannedNodeIdentity): Promise<NodeDescription> => {
-        const [node, pods, budgets] = await Promise.all([
+        const [node, pods, budgets, volumes] = await Promise.all([
           readNodeOfInstance(access, plan, signalOf()),
           listPodsOnNode(cluster(), plan.node),
           listDisruptionBudgets(cluster()),
+          cluster().core.listPersistentVolume(),
         ]);
+        const stored = dataStoredOnNode(plan.node, pods, volumes.items);
         return {
           ...(node === undefined ? {} : { uid: nodeUid(node) }),
           ready: node !== undefined && nodeNotReadyReason(node) === undefined,
           cordoned: node?.spec?.unschedulable === true,
           ...summarizeNodeDrain(pods.map(summarizePod), budgets, temporalNow()),
+          ...(stored.length > 0 && { stored }),
         };
       },
     ),

@@ -9,6 +9,7 @@ import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 
 export interface ProbePodCheck extends ProbePod {
   readonly namespace?: string;
@@ -91,11 +92,16 @@ async function runningPod(
   const { status = {} } = pod;
   if (status.phase === 'Running' && status.podIP) return pod;
   const because = await whyPodIsDown(core, { namespace, uid: pod.metadata?.uid ?? '', status });
-  if (status.phase === 'Failed') {
+  if (status.phase === 'Failed' || (check.node === undefined && (await isOnLostNode(core, pod)))) {
     await remove(core, name, namespace);
     throw new NotYet(`pod "${name}" failed and is being recreated: ${because}`, DELAY_MS);
   }
   throw new NotYet(`waiting for pod "${name}" to run: ${because}`, DELAY_MS);
+}
+
+async function isOnLostNode(core: CoreV1Api, { spec }: V1Pod): Promise<boolean> {
+  const node = spec?.nodeName ? await undefinedIf404(core.readNode({ name: spec.nodeName })) : undefined;
+  return node !== undefined && nodeNotReadyReason(node) !== undefined;
 }
 
 async function remove(core: CoreV1Api, name: string, namespace: string): Promise<void> {

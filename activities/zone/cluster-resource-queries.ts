@@ -4,7 +4,11 @@ import {
   type ClusterResources,
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { boundPvcName, listVolumesWithRecreatableData } from '../cloud/kubernetes/persistent-volumes.ts';
+import {
+  boundPvcName,
+  isLocalVolume,
+  listVolumesWithRecreatableData,
+} from '../cloud/kubernetes/persistent-volumes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
@@ -22,7 +26,12 @@ export const clusterResourceQueries = (access: KubernetesAccess) => ({
       const names = new Set(recreatable.map(({ metadata }) => metadata?.name));
       const found = volumes.items.map((volume) => {
         const [name, claim] = [volume.metadata?.name ?? '', boundPvcName(volume)];
-        return { volume: name, ...(claim === undefined ? {} : { claim }), recreatable: names.has(name) };
+        return {
+          volume: name,
+          ...(claim === undefined ? {} : { claim }),
+          recreatable: names.has(name),
+          isLocal: isLocalVolume(volume),
+        };
       });
       return summarizeClusterResources(
         found,

@@ -12,6 +12,8 @@ import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../run
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import type { AnyResourceHandler } from './sweep-queries.ts';
+import type { Client } from '@temporalio/client';
+import { findMissingAutomation } from '../../domain/missing-automation.ts';
 
 export interface DriftPage {
   readonly compared: number;
@@ -24,6 +26,22 @@ export interface DriftPage {
 const PAGE_LIMITS = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
 /** Resource kinds that the drift check skips: only pki workers can read keys, and `zone health` covers the cluster. */
 const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...KINDS_HANDLED_ON_BORDER];
+
+export const automationQueries = (
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
+  temporal: Client,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
+) => ({
+  /** Describes the schedules and the watch that the zone file asks for and Temporal lacks. */
+  'automation.missing': asActivity(
+    'check the schedules and the watch',
+    async ({ zone }: { readonly zone: string }) => {
+      const signal = Context.current().cancellationSignal;
+      const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
+      return (await findMissingAutomation(async () => temporal, manifest)).warnings;
+    },
+  ),
+});
 
 export const driftQueries = (
   { s3 }: Pick<WorkerAwsClients, 's3'>,

@@ -225,6 +225,8 @@ export interface OperationInputs {
     readonly zone: string;
     /** The name of a backup, a unique part of it, or `latest`. */
     readonly backup: string;
+    /** Restore without this availability zone. */
+    readonly avoid?: string | undefined;
   };
   readonly RestoreObjects: {
     /** The name of the zone, e.g. `zone03`. */
@@ -342,6 +344,8 @@ export interface OperationResults {
       /** How the resource differs from the manifest, one sentence per difference. */
       readonly how: readonly string[];
     }[];
+    /** The schedules and the watch that the zone file asks for and Temporal lacks. Absent if none is missing. */
+    readonly warnings?: readonly string[];
   };
   readonly PromoteZone: {
     readonly zone: string;
@@ -514,6 +518,8 @@ export interface OperationResults {
     readonly phases: readonly ('drop' | 'trust' | 'use')[];
     /** The phases that remain. Empty if the rotation is complete. */
     readonly left: readonly ('drop' | 'trust' | 'use')[];
+    /** The backup that holds the new keys. Absent if they are not in use yet, or the backup failed. */
+    readonly backup?: string;
   };
   readonly EtcdRestore: {
     readonly zone: string;
@@ -533,8 +539,10 @@ export interface OperationResults {
     readonly joined?: readonly string[];
     /** The borders that have a new machine. Absent if there are none. */
     readonly borders?: readonly string[];
-    /** The worker nodes that are stopped or not ready. Absent if there are none. */
+    /** The machines that are stopped, not ready or missing. Absent if there are none. */
     readonly down?: readonly string[];
+    /** Why machines are missing, and which services have no instance up. Absent if all is well. */
+    readonly problems?: readonly string[];
   };
   readonly RestoreObjects: {
     readonly zone: string;

@@ -2,16 +2,14 @@ import { driftText } from '../../domain/zone/operations/drift.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { findMissingAutomation } from '../zones/missing-automation.ts';
 
 /** Plans a comparison of a zone's AWS resources with its manifest. @throws {ClientError} unless the zone is active */
 export async function prepareCheckDrift(
-  { context, temporal }: RequestDependencies,
+  { context }: RequestDependencies,
   name: string,
 ): Promise<OperationRequest<'CheckDrift'>> {
   const manifest = await findActiveZone(name, context);
   const { zone, environment, domain } = manifest;
-  const { warnings } = await findMissingAutomation(temporal, manifest);
   return operationRequest({
     type: 'CheckDrift',
     id: `drift-${zone}`,
@@ -20,6 +18,6 @@ export async function prepareCheckDrift(
     document: { zone },
     hash: 'compare',
     input: { zone, environment, bucket: context.store.bucket },
-    done: (drift) => [driftText(drift), ...warnings.map((text) => `warning: ${text}`)].join('\n'),
+    done: driftText,
   });
 }

@@ -20,6 +20,7 @@ export const describeZoneDestructionImpact = (
 ): string[] => [
   `stops services: ${services.join(', ') || 'none'}`,
   `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
+  'deletes all Kubernetes objects that are in no backup, and the data in emptyDir and hostPath volumes',
   ...clusterLines(inCluster),
   ...machineNames({ made: made.filter(({ kind }) => kind === 'host') }).map(
     (machine) =>
@@ -40,12 +41,27 @@ function clusterLines(made: ClusterResources | undefined): string[] {
     return [
       "the cluster's load balancers and volumes are unknown: they remain in the account unless the zone's Temporal worker responds during the operation",
     ];
-  const { loadBalancers, volumes, kept } = made;
+  const { loadBalancers, volumes, local } = made;
+  const kept = made.kept
+    ?.split(', ')
+    .filter((name) => !local?.split(', ').includes(name))
+    .join(', ');
   return [
     ...(loadBalancers === 0 ? [] : [`deletes the ${loadBalancers} load balancers that its cluster created`]),
     ...(volumes === 0
       ? []
       : [`its cluster created ${volumes} volumes; only those declared recreatable are deleted`]),
-    ...(kept === undefined ? [] : [`leaves volumes in the account: ${kept}`]),
+    ...(kept ? [`leaves volumes in the account: ${kept}`] : []),
+    ...(local ? [`deletes the volumes on its nodes' own disks: ${local}`] : []),
+  ];
+}
+
+/** What is lost when an update removes worker nodes. */
+export async function workerDataLines(sources: RequestDependencies, zone: string): Promise<string[]> {
+  const made = await tryListClusterResources(sources, zone);
+  const local = made ? made.local : 'unknown, because the zone is not responding';
+  return [
+    'the data in emptyDir and hostPath volumes of the worker nodes that leave',
+    ...(local ? [`the local PersistentVolumes on those nodes, out of: ${local}`] : []),
   ];
 }

@@ -3,7 +3,7 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { RecoveryPlan } from '../../domain/zone/operations/restore-recovery.ts';
-import type { ObservedMachine } from '../../domain/zone/state/control-plane.ts';
+import { withNamedOutages, type ObservedMachine } from '../../domain/zone/state/control-plane.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -23,6 +23,7 @@ export async function prepareEtcdRestore(
   { context }: RequestDependencies,
   name: string,
   wanted: string,
+  avoid?: string,
 ): Promise<OperationRequest<'EtcdRestore'>> {
   const manifest = await findActiveZone(name, context);
   await assertBordersSupportOperation(context, manifest, { type: 'EtcdRestore' });
@@ -38,7 +39,8 @@ export async function prepareEtcdRestore(
     throw new ClientError(EXIT.refused, message, { expectation });
   }
   await assertZoneImageUsable(context, manifest);
-  const plan = planRestore(manifest, backup, nodeUserData, await describeControlPlane(context, manifest));
+  const observed = withNamedOutages(await describeControlPlane(context, manifest), manifest, avoid);
+  const plan = planRestore(manifest, backup, nodeUserData, observed);
   const { steps, recovery, ...shown } = plan;
   return operationRequest({
     type: 'EtcdRestore',
@@ -49,6 +51,9 @@ export async function prepareEtcdRestore(
       `everything that was written to etcd after ${backup.startedAt}, and the pods that are not in the backup`,
       ...(recovery?.directors ?? [plan.old]).map(({ machine }) => `machine ${machine}`),
       ...(recovery?.borders ?? []).map(({ remove }) => `machine ${remove.machine}`),
+      ...(recovery?.optional ?? []).flatMap(({ machine, instanceId }) =>
+        instanceId ? `machine ${machine}` : [],
+      ),
     ],
     document: {
       ...shown,
@@ -63,6 +68,7 @@ export async function prepareEtcdRestore(
       backup: plan.backup,
       bucket: context.store.bucket,
       ...(recovery && { recover: true }),
+      ...(avoid !== undefined && { avoid }),
     },
     done: restoredText,
   });
@@ -101,6 +107,7 @@ function planText(
       ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
       : []),
     ...services,
+    'volumes   keep their contents; those created since the backup lose their claims and stay in the account',
     ...(plan.encryptsSecrets
       ? ['Secrets   encrypted at the end, if the backup holds unencrypted ones; etcd is then defragmented']
       : []),
@@ -130,7 +137,7 @@ const SAFETY_TEXTS: Readonly<Record<RecoveryPlan['quorum'], string>> = {
 };
 
 function recoveryLines({ zone, machine }: RestorePlan, recovery: RecoveryPlan): string[] {
-  const { directors, displaced, quorum, borders, joins } = recoverySummary(recovery);
+  const { directors, displaced, quorum, borders, joins, optional } = recoverySummary(recovery);
   const volumes = directors.filter(({ state, hasVolume }) => state === 'terminated' && hasVolume);
   const lines = [
     borders.length > 0 &&
@@ -141,6 +148,8 @@ function recoveryLines({ zone, machine }: RestorePlan, recovery: RecoveryPlan): 
     `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
     ...directors.map((one) => `replaces  ${oldDirectorText(one, one.machine === displaced?.machine)}`),
     joins.length > 0 && `joins     ${joins.join(', ')}, once the old directors are deleted`,
+    optional !== undefined &&
+      `last      a new machine for ${optional.map((one) => one.machine).join(', ')}; the restore succeeds even if that fails`,
     `stops     the zone's Kubernetes API until ${machine.name} responds; pods that are not in the backup are terminated`,
     'cannot be undone once the zone is healthy again: the old directors and their etcd data are deleted',
   ];
@@ -164,11 +173,13 @@ const restoredText = ({
   joined,
   borders,
   down,
+  problems = [],
 }: OperationResult<'EtcdRestore'>): string =>
   [
     `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} runs on instance ${director.instanceId}`,
     ...(joined === undefined ? [] : [`directors joined: ${joined.join(', ')}`]),
     ...(borders === undefined ? [] : [`borders replaced: ${borders.join(', ')}`]),
-    ...(down === undefined ? [] : [`still down: ${down.join(', ')}; see "zonewright node replace"`]),
+    ...(down === undefined ? [] : [`still down: ${down.join(', ')}; see "zonewright zone show ${zone}"`]),
+    ...problems.map((problem) => `warning: ${problem}`),
     ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),
   ].join('\n');

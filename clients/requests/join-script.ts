@@ -54,6 +54,11 @@ export async function prepareJoinScript(
     question: `Join the host at ${address} to ${plan.domain} as ${name}?`,
     plan: [
       `the host at ${address} joins ${plan.domain} as ${name}; its own network must route ${podCidr} to it`,
+      ...(host.via.startsWith('vgw-')
+        ? [
+            "warning: a virtual private gateway delivers only to the VPC's own addresses, so the host and its pods cannot reach pods in EC2; use a transit gateway or a network interface",
+          ]
+        : []),
       `other changes to ${plan.zone} wait for this join, until ${formatTime(host.expiresAt)} at the latest`,
       formatTable(
         ['step', 'kind', 'does'],

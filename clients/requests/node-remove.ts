@@ -90,6 +90,7 @@ export const machineDestructionLines = (
   `machine ${machine}${parts.some(({ step }) => step === dataVolumeStep(machine)) ? ', and everything in its /srv/data' : ''}`,
   ...(load?.lost ?? []).map((pod) => `pod without a controller: ${pod}`),
   ...(load?.emptied ?? []).map((data) => `local data (emptyDir): ${data}`),
+  ...(load?.stored ?? []).map((data) => `local data: ${data}`),
 ];
 
 /** Renders a removal plan. Pods that will block the drain are listed first. */
@@ -113,6 +114,7 @@ export function formatNodeRemovalPlan(
       load?.lost ?? [],
     ),
     ...list('local data that is lost with its pods (emptyDir):', load?.emptied ?? []),
+    ...list('local data that is lost with the machine:', load?.stored ?? []),
     ...list('pods that run until the machine is terminated:', load?.stay ?? []),
     ...list(
       'resources to delete:',

@@ -113,8 +113,8 @@ const PLANNERS: { readonly [T in OperationType]: Planner<T> } = {
   },
   RotateKeys: async (sources, { zone, ...options }) =>
     (await import('./rotate-keys.ts')).prepareRotateKeys(sources, zone, options),
-  EtcdRestore: async (sources, { zone, backup }) =>
-    (await import('./etcd-restore.ts')).prepareEtcdRestore(sources, zone, backup),
+  EtcdRestore: async (sources, { zone, backup, avoid }) =>
+    (await import('./etcd-restore.ts')).prepareEtcdRestore(sources, zone, backup, avoid),
   RestoreObjects: async (sources, { zone, backup, allNamespaces, ...options }) =>
     (await import('./restore-objects.ts')).prepareRestoreObjects(sources, zone, backup, {
       ...options,

@@ -110,14 +110,18 @@ export function rotationPlanText(plan: RotationPlan): string {
 }
 
 function resultText(
-  { zone, targets, phases, left }: OperationResult<'RotateKeys'>,
+  { zone, targets, phases, left, backup }: OperationResult<'RotateKeys'>,
   services: readonly string[],
 ): string {
   const next = [
     ...services.map((service) => `zonewright service restart ${zone} ${service}`),
     // A recovery set holds the zone's keys, so only a new backup can bring back the new ones.
-    left.length > 0 ? resumeCommandLine(zone) : `zonewright etcd backup ${zone}`,
+    ...(left.length > 0 ? [resumeCommandLine(zone)] : backup ? [] : [`zonewright etcd backup ${zone}`]),
   ];
+  const saved = backup ? `; backup ${backup} holds the new keys` : '';
   const done = left.length > 0 ? `finished phase "${phases.at(-1)}" for` : 'rotated';
-  return [`${done} ${targets.join(', ')} of ${zone}; next:`, ...next.map((line) => `  ${line}`)].join('\n');
+  return [
+    `${done} ${targets.join(', ')} of ${zone}${saved}${next.length > 0 ? '; next:' : ''}`,
+    ...next.map((line) => `  ${line}`),
+  ].join('\n');
 }

@@ -21,6 +21,8 @@ import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgr
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
+  /** The data on the worker nodes that leave. */
+  readonly lostData?: readonly string[];
   /** The zone's monthly costs before and after the update. */
   readonly costs: { readonly before: Costs; readonly after: Costs };
   readonly quotas: readonly QuotaUsage[];

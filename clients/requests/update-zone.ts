@@ -32,7 +32,7 @@ import { prepareSettingsUpdate, type PreparedSettings, type SettingsOptions } fr
 import { settingsPlanLines } from './update-settings-text.ts';
 import { assertEtcdQuotaApplies } from './etcd-quota.ts';
 import { assertImageVersionsFit, assertVersionCanChange, findRemovedApiUses } from './kubernetes-upgrade.ts';
-import { findMissingAutomation } from '../zones/missing-automation.ts';
+import { findMissingAutomation } from '../../domain/missing-automation.ts';
 
 export interface UpdateOptions extends SettingsOptions {
   /** Also move to the image that the zone's recipe currently builds. */
@@ -98,6 +98,9 @@ export async function prepareUpdateZone(
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
       removedApis: await findRemovedApiUses(sources, aws, manifest, update),
+      ...(update.moves.some(({ remove }) => remove?.role === 'worker') && {
+        lostData: await (await import('./destruction-impact.ts')).workerDataLines(sources, manifest.zone),
+      }),
     };
     const provide = async () => {
       await settings.provide();
@@ -189,11 +192,15 @@ function requestOf(
     question: `Change ${domain}?`,
     plan: [
       machines,
+      ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
       ...hostVolumesLines(manifest, wanted),
       ...notes,
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
     ].join('\n'),
-    destroys: moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),
+    destroys: [
+      ...moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),
+      ...(consequences.lostData ?? []),
+    ],
     picture: () => drawPlan(wanted.spec, machineChangesInUpdate(plan, manifest)),
     document: { ...plan, ...consequences },
     hash,

@@ -5,7 +5,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listZoneBackups } from '../etcd/backups.ts';
-import { findMissingAutomation } from '../zones/missing-automation.ts';
+import { findMissingAutomation } from '../../domain/missing-automation.ts';
 
 /** The warnings of `zone health` about backups and the watch. Never rejects, because the rest of the report is useful without them. */
 export async function readBackupWarnings(

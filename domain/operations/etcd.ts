@@ -67,6 +67,8 @@ export const etcdOperations = {
        * exactly one director is always restored this way.
        */
       recover: z.boolean().optional(),
+      /** An availability zone that is down. Default: one in which no machine of the zone runs any more. */
+      avoid: z.string().min(1).optional(),
       /** Restore only if this instance is still the zone's only director, and it and its disk are gone. */
       onlyIfLost: z.string().min(1).optional(),
     }),

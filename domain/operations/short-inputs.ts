@@ -197,7 +197,11 @@ export const shortInputs = {
       .optional()
       .describe('Restart the pods that know only the old Kubernetes CA. Default: true.'),
   }),
-  EtcdRestore: z.strictObject({ zone, backup }),
+  EtcdRestore: z.strictObject({
+    zone,
+    backup,
+    avoid: text('Restore without this availability zone.').optional(),
+  }),
   RestoreObjects: z.strictObject({
     zone,
     backup,

@@ -29,13 +29,13 @@ const phases = [
 ];
 
 decisionTable({ type: 'BakeAmi', world: new World(), input: { content, availabilityZone: 'us-east-1a' } }, [
+  { when: 'the builder and the boot test succeed', then: 'done', left: IMAGE },
   {
     when: 'the image already exists',
     answers: { 'image.find': { id: 'ami-1', name: 'zone' } },
     then: 'done',
     changes: [],
   },
-  { when: 'the builder and the boot test succeed', then: 'done', left: IMAGE },
   {
     when: 'the builder fails and the question times out',
     answers: { 'bake.result': broken },

@@ -15,6 +15,13 @@ const answers = {
 
 decisionTable({ type: 'CheckDrift', world: activeZone(), input: {} }, [
   { when: 'a scheduled check finds no drift', input: { actor: 'schedule:drift' }, then: 'done', changes: [] },
+  {
+    when: 'a scheduled check finds the backup schedule missing',
+    input: { actor: 'schedule:drift' },
+    answers: { 'automation.missing': ['zone03 has no backup schedule'] },
+    then: 'GateFailed',
+    message: /warning: zone03 has no backup schedule/,
+  },
   { when: 'a manual check finds drift', answers, then: 'done', changes: [] },
   {
     when: 'a scheduled check finds drift',

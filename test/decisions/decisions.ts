@@ -59,7 +59,7 @@ const BOOKKEEPING = ['plan.make', 'page.write', 'record.write'];
 /** Shared by all cases of a test file. */
 let server: Server;
 before(async () => {
-  server = await Server.open(ZONE, SUCCESSOR);
+  server = await Server.open(ZONE, SUCCESSOR, 'zone02');
 });
 after(() => server.close());
 

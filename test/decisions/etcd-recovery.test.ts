@@ -7,7 +7,7 @@ import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { DEFAULT_REPLY, fails, type Script } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
-import type { Run } from './run.ts';
+import { NO_ANSWER, type Run } from './run.ts';
 import type { World } from './world.ts';
 import { activeZone } from './zones.ts';
 
@@ -151,6 +151,34 @@ decisionTable({ type, world: stopped, input }, [
     then: 'done',
     left: memberships(0, 1),
     check: assertRebuilt,
+  },
+]);
+
+decisionTable({ type, world: stopped, input }, [
+  {
+    when: 'it is aborted when only the restored etcd works, and keeps that',
+    asks: { 'no-safety-backup': 'restore', 'failure-1': NO_ANSWER },
+    aborted: 'components.ready',
+    then: 'Aborted',
+    message: /the old one was not responding.*kept/,
+    left: ['machines/director-2/snapshot'],
+  },
+]);
+
+const outage = three.copy();
+outage.off = instances('director-1', 'worker-1').map((step) => three.idOf(step));
+decisionTable({ type, world: outage, input, isAlone: true }, [
+  {
+    when: 'an availability zone is down',
+    answers: { 'instance.create machines/director-1/instance': fails('CloudRefused', 'no capacity') },
+    then: 'done',
+    gone: three.stepsBelow('machines/director-1/'),
+    left: [SAFETY_BACKUP, ...memberships(0)],
+    check: async (run) => {
+      const { result } = await run.end();
+      assert.deepEqual(result.down, ['worker-1', 'director-1']);
+      assert.match(result.problems.join(), /cannot join director-1: .*no capacity/);
+    },
   },
 ]);
 

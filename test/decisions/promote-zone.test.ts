@@ -89,6 +89,14 @@ decisionTable({ type: 'PromoteZone', world, input: {} }, [
     changes: MOVED_BACK,
   },
   {
+    when: 'it would roll back to a zone that is down, and gets no answer',
+    answers: { 'dns.leads': fails('NotYet'), 'apiserver.ready': fails('NotYet', 'no answer') },
+    asks: { 'failure-1': NO_ANSWER, 'failure-2': NO_ANSWER },
+    then: 'GaveUp',
+    message: /would point DNS at zone02, but zone02 is not healthy/,
+    left: [NAMES],
+  },
+  {
     when: 'a name server lags and the user retries',
     then: 'done',
     left: [NAMES],

@@ -62,6 +62,7 @@ export const defaultResponses: Responses = {
   'zone.watched': nothing,
   'zone.tagged': nothing,
   'zone.controllerTags': nothing,
+  'automation.missing': () => [],
   'parts.drift': (_, world) => ({ compared: manifestOf(world).made.length, differences: [] }),
 
   'apiserver.ready': ({ address = 'localhost' }) => ({ server: `https://${address}:6443` }),

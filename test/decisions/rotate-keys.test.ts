@@ -18,6 +18,7 @@ const spec = zoneSpec({
   workers: [{ instanceType: 't3.medium', count: 1 }],
 });
 const world = activeZone(withEncryptSecrets(spec, true));
+const BACKUP = 'folder';
 const HEALTHY = etcdUsage([[9, 9]]);
 
 function changed(from: World, changes: Partial<ZoneManifest>): World {
@@ -43,6 +44,7 @@ decisionTable({ type: 'RotateKeys', world, input: { targets: ['all'] } }, [
   {
     when: 'every key is rotated',
     then: 'done',
+    left: [BACKUP],
     check: (run) => {
       const trust = 'advance deliver published';
       const use = 'restartPods advance deliver reissueTokens';
@@ -56,12 +58,14 @@ decisionTable({ type: 'RotateKeys', world, input: { targets: ['all'] } }, [
     when: 'only machine keys are rotated',
     input: { targets: ['machine-keys'] },
     then: 'done',
+    left: [BACKUP],
     check: (run) => assert.deepEqual([milestonesOf(run), deliveries(run)], ['advance deliver', 5]),
   },
   {
     when: 'it stops after a phase',
     input: { until: 'use' },
     then: 'done',
+    left: [BACKUP],
     check: stoppedAt('use', ['trust', 'use']),
   },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
@@ -89,6 +93,7 @@ decisionTable({ type: 'RotateKeys', world, input: { targets: ['all'] } }, [
     then: 'GateFailed',
     check: stoppedAt('use', ['trust', 'use']),
   },
+  { when: 'only the final backup fails', answers: { 'etcd.snapshot': fails('GateFailed') }, then: 'done' },
   { when: 'it is aborted', aborted: 'pki.deliver', then: 'Aborted', check: stoppedAt('trust', []) },
 ]);
 
@@ -106,6 +111,7 @@ decisionTable({ type: 'RotateKeys', world: changed(world, { rotation }), input: 
     input: { restartPods: false },
     answers: { 'pki.advance': ({ step }) => (assert.match(step, /^r\/(use|drop)$/), {}) },
     then: 'done',
+    left: [BACKUP],
     check: (run) => assert.equal(milestonesOf(run), 'advance deliver advance deliver resetClientCas'),
   },
   { when: 'another rotation is under way', input: { targets: ['etcd-ca'] }, then: 'Conflict', changes: [] },

@@ -107,7 +107,10 @@ export class Server {
     if (activity === 'keeper.watch')
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });
     // A child operation has its own id. Its parent runs alone, so that is the only open run, or the last one.
-    const run = this.#runs.get(workflowId) ?? this.#open()[0] ?? [...this.#runs.values()].at(-1);
+    const run =
+      this.#runs.get(workflowId.replace(/-backup$/, '')) ??
+      this.#open()[0] ??
+      [...this.#runs.values()].at(-1);
     this.#checkDeclared(activity, workflowId);
     return run?.cloud.perform(activity, input);
   }

@@ -3,11 +3,18 @@ import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { test } from 'node:test';
 import { isExhaustive, sample } from '../sampling.ts';
-import { assertManifestMatches, stepsOf } from './invariants.ts';
+import { assertManifestMatches, stepsOf, without } from './invariants.ts';
 import { IF_OFFERED_RETRY } from './run.ts';
 
-/** These get a sample in every run. An exhaustive run sweeps all operations. */
-const SAMPLED_TYPES = ['RollingServiceUpdate', 'EtcdBackupRestore', 'NodeJoin', 'NodeRemove'];
+/** These get a sample in every run. `test/operations/sweeps.test.ts` runs everything, for all operations. */
+const SAMPLED_TYPES = [
+  'BakeAmi',
+  'CreateZone',
+  'RollingServiceUpdate',
+  'EtcdBackupRestore',
+  'NodeJoin',
+  'NodeRemove',
+];
 const SAMPLE_SIZE = 4;
 
 /** The calls of a run, each with the number of its occurrence. Sorted, because parallel calls come in any order. */
@@ -45,7 +52,10 @@ async function assertInvariants(run, setting, undisturbed) {
   const { world, others } = run.cloud;
   for (const one of [world, ...others.values()]) assertManifestMatches(one, type === 'done');
   assert.equal(world.records.filter((record) => record.type === setting.type).length, 1);
-  if (type === 'done') assert.deepEqual(stepsOf(world), stepsOf(undisturbed.cloud.world));
+  // A rotation succeeds without its final backup.
+  const optional = setting.type === 'RotateKeys' ? ['folder'] : [];
+  if (type === 'done')
+    assert.deepEqual(without(stepsOf(world), optional), without(stepsOf(undisturbed.cloud.world), optional));
   if (/everything was undone|nothing was created/.test(message))
     assert.deepEqual(
       { message, steps: stepsOf(world), services: versionsOf(world) },

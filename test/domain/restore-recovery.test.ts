@@ -9,7 +9,11 @@ import {
 } from '../../domain/zone/operations/restore-checks.ts';
 import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { lostOnlyDirector, observeControlPlane } from '../../domain/zone/state/control-plane.ts';
+import {
+  lostOnlyDirector,
+  observeControlPlane,
+  withNamedOutages,
+} from '../../domain/zone/state/control-plane.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -183,6 +187,28 @@ suite('the plan of a restore', () => {
     assert.deepEqual(await bordersOf(bare, { 'border-0/instance': 'terminated' }), ['border-0']);
     assert.deepEqual(await bordersOf(without(one, 'machines/border-0/certificates'), {}), ['border-0']);
     await assert.rejects(planOf(without(three, 'machines/border-')), /lists no border/);
+  });
+
+  test('needs nothing of an availability zone that is down, or that the user names', async () => {
+    const director = { instanceType: 't3.medium', count: 3 };
+    const manifest = {
+      ...activeZone({ director, border: { ...three.spec.border, count: 2 } }).manifest,
+      createdAt: CREATED,
+    };
+    const down = ['director-0', 'border-0', 'worker-0', 'worker-3'].map((name) => [
+      `${name}/instance`,
+      'stopped',
+    ]);
+    const plan = await planOf(manifest, Object.fromEntries(down));
+    assert.partialDeepStrictEqual(summaryOf(plan), { on: 2, joins: [1] });
+    assert.deepEqual(
+      [plan.recovery.borders, plan.recovery.optional.map(({ machine }) => machine)],
+      [[], ['director-0', 'border-0']],
+    );
+    const avoiding = async (name) =>
+      planRestore(one, backup(), nodeUserData, withNamedOutages(await observe(one), one, name));
+    assert.equal((await avoiding(one.spec.availabilityZones[1])).machine.name, 'director-2');
+    await assert.rejects(avoiding('moon-1a'), /"moon-1a".*one of /);
   });
 
   test("refuses a snapshot that does not fit the new director's disk", () => {

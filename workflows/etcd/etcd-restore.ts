@@ -2,7 +2,7 @@
  * EtcdRestore: restores a zone's etcd from a proven backup onto new directors, whatever is left of the old ones.
  *
  * 1. Check the snapshot, the image and the zone's keys.
- * 2. Replace the borders that are not running. No undo.
+ * 2. If no border is running, replace them. No undo.
  * 3. Take and prove a safety backup of the current etcd. If etcd is down, ask whether to continue without one.
  * 4. If no director slot is free, terminate one old director. Undo: start a NodeReplace for it.
  * 5. Launch a new director, stop the old ones, and copy the snapshot for the new one. Undo: delete both, and start the old
@@ -12,6 +12,7 @@
  *    those that were being rolled to their last committed version.
  * 8. Join more directors, as NodeJoin does, until the zone has as many as before.
  * 9. Encrypt the restored Secrets, if the zone turned encryption on after it was created.
+ * 10. Try to replace other dead borders, and to join the directors of an availability zone that is down.
  */
 import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -38,9 +39,15 @@ import { deleteOldDirectors, freeSlotOfNewDirector, withoutNeedlessStops } from 
 import { prepareDiscoveryRestore } from './restore-discovery.ts';
 import { verifyRestoredZone } from './restore-health.ts';
 import { assertRestorePossible, pinForRestore, pinSafetyBackup, takeSafetyBackup } from './restore-safety.ts';
-import { endInterruptedRolls, recordRestoredServices, RECORDS_FOLLOW } from './restore-services.ts';
+import {
+  endInterruptedRolls,
+  recordRestoredServices,
+  RECORDS_FOLLOW,
+  recordServicesAfterFailure,
+} from './restore-services.ts';
+import { settleRemains, type Remains } from './restore-remains.ts';
 
-export interface EtcdRestoreResult {
+export interface EtcdRestoreResult extends Remains {
   readonly zone: string;
   readonly backup: string;
   /** The director that the backup was restored on. */
@@ -51,12 +58,6 @@ export interface EtcdRestoreResult {
   readonly safety?: string;
   /** The restored etcd's revision at the time of the health check. */
   readonly revision: string;
-  /** The directors that joined the restored one. Absent if there are none. */
-  readonly joined?: readonly string[];
-  /** The borders that have a new machine. Absent if there are none. */
-  readonly borders?: readonly string[];
-  /** The worker nodes that are stopped or not ready. Absent if there are none. */
-  readonly down?: readonly string[];
 }
 
 type Input = InputOf<'EtcdRestore'>;
@@ -74,8 +75,15 @@ interface Checkpoint {
 
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
   runOperation(operations.EtcdRestore, raw, async (operation, input) => {
-    const plan = await makePlan(operation, 'EtcdRestore', input);
+    operation.keepsLock = true;
     const checkpoint = operation.carriedState as Checkpoint | undefined;
+    if (checkpoint?.restored && checkpoint.recordsServices)
+      recordServicesAfterFailure(operation, {
+        bucket: input.bucket,
+        zone: input.zone,
+        backup: checkpoint.restored.backup,
+      });
+    const plan = await makePlan(operation, 'EtcdRestore', input);
     if (checkpoint === undefined) await assertRestorePossible(operation, plan, input.bucket);
     await obtainPlanApproval(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
     const source = { bucket: input.bucket, zone: plan.zone, backup: plan.backup };
@@ -90,9 +98,10 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
         await operation.passCommitPoint('the services are restored', record),
       );
     }
+    operation.keepsLock = false;
     const result = await joinOtherDirectors(operation, input, plan, restored);
     if (plan.encryptsSecrets) await finishEncryptingSecrets(operation, input);
-    return result;
+    return settleRemains(operation, plan, input.bucket, result);
   });
 
 /** Service discovery runs on the directors, so the new borders are registered in it later. */
@@ -141,7 +150,7 @@ async function restoreOnNewDirector(
   });
   const discovery = await prepareDiscoveryRestore(operation, input);
   const instanceId = requireOutput(refs, instanceStep(machine.name));
-  const restored = { instanceId, mark: marker?.mark, seed: discovery.seed };
+  const restored = { instanceId, mark: marker?.mark, seed: discovery.seed, isEtcdUp };
   const { revision, down } = await verifyRestoredZone(operation, input, plan, restored);
   await discovery.resumeRouting();
   exemptBackupFromRollback(operation);
@@ -153,6 +162,7 @@ async function restoreOnNewDirector(
   const halfRolled = await deleteOldDirectors(operation, input, plan, manifest, () =>
     isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
   );
+  if (isDeferred) recordServicesAfterFailure(operation, source);
   if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
   await endInterruptedRolls(operation, source, halfRolled);
   const result = {

@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
@@ -63,8 +64,15 @@ async function resumeRouting(
   };
   await waitForServices('all running instances to register again', false);
   await grantAccess(operation, zone, 'routers', routers);
-  if (routers.length > 0)
-    await operation.waitFor['discovery.loaded']({ revision: 0 }, { what: 'routers to respond', zone });
+  if (routers.length > 0) {
+    const found = await operation.waitFor['discovery.loaded'](
+      { revision: 0 },
+      { what: 'routers to respond', zone },
+    );
+    // In the next step, a border of a release before 0.4.0 would wait for a dead one.
+    const isPartial = found.silent.length > 0 && found.silent.length < found.routers.length;
+    if (isPartial && patched('restore-passes-dead-borders')) return;
+  }
   await waitForServices('every HAProxy router to load the registered service instances', true);
 }
 

@@ -19,6 +19,8 @@ interface Restored {
   /** The new director. */
   readonly instanceId: string;
   readonly mark: string | undefined;
+  /** Whether the old etcd responded. */
+  readonly isEtcdUp: boolean;
   readonly seed: () => Promise<void>;
 }
 
@@ -27,7 +29,7 @@ export async function verifyRestoredZone(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   plan: RestorePlan,
-  { instanceId, mark, seed }: Restored,
+  { instanceId, mark, seed, isEtcdUp }: Restored,
 ) {
   const { machine, snapshot, hash } = plan;
   const restored = {
@@ -43,6 +45,9 @@ export async function verifyRestoredZone(
     { members: 1 },
     { what: 'the restored etcd to pass a write and read check', zone },
   );
+  if (!isEtcdUp)
+    operation.whyNotUndo = async () =>
+      'The rollback would delete the restored etcd, but the old one was not responding';
   await seed();
   await operation.waitFor['apiserver.ready']({}, { what: 'the API server to be ready', zone });
   await operation.waitFor['components.ready'](

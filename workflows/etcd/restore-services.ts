@@ -12,6 +12,7 @@ import type { Operation } from '../runtime/operation.ts';
 export const RECORDS_FOLLOW = 'restore-updates-services';
 
 const BATCH = 10;
+const recordedBy = new WeakSet<Operation>();
 
 /** Has no undo. Returns the services that were being rolled when the backup was taken. */
 export async function recordRestoredServices(operation: Operation, source: BackupName): Promise<string[]> {
@@ -40,7 +41,16 @@ export async function recordRestoredServices(operation: Operation, source: Backu
     summary: 'placing the restored services',
     plans: all.flatMap(([service, one]) => (one?.placement ? { service, placement: one.placement } : [])),
   });
+  recordedBy.add(operation);
   return all.flatMap(([service, one]) => (one && one.generations.length > 1 ? service : []));
+}
+
+/** The cluster stays restored after an abort, so its records must follow all the same. */
+export function recordServicesAfterFailure(operation: Operation, source: BackupName): void {
+  operation.afterFailure(async () => {
+    if (!recordedBy.has(operation))
+      await operation.despiteEnding(() => recordRestoredServices(operation, source));
+  });
 }
 
 async function recordBatch(

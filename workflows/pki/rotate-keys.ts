@@ -9,8 +9,10 @@
  * 3. Have each machine install its new certificates and restart the units that use them: directors and borders one at
  *    a time, then worker nodes in batches.
  * 4. Update what Kubernetes keeps of the keys, and record that the phase has finished.
+ *
+ * Once the new keys are in use, a backup follows, because no earlier one holds them.
  */
-import { sleep } from '@temporalio/workflow';
+import { patched, sleep, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -24,6 +26,7 @@ import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
+import { runChildOperationOnce } from '../runtime/child-operations.ts';
 
 export interface RotateKeysResult {
   readonly zone: string;
@@ -32,6 +35,8 @@ export interface RotateKeysResult {
   readonly phases: readonly RotationPhase[];
   /** The phases that remain. Empty if the rotation is complete. */
   readonly left: readonly RotationPhase[];
+  /** The backup that holds the new keys. Absent if they are not in use yet, or the backup failed. */
+  readonly backup?: string;
 }
 
 interface Run {
@@ -54,8 +59,30 @@ export const rotateKeys = (raw: unknown): Promise<RotateKeysResult> =>
     };
     for (const phase of phases)
       rotation = await runPhase({ operation, plan, bucket: input.bucket }, { ...rotation, phase });
-    return { zone, targets, phases, left };
+    const isUsed = phases.some((phase) => phase !== 'trust');
+    const backup = isUsed && patched('rotation-backs-up') ? await backUp(operation, input) : undefined;
+    return { zone, targets, phases, left, ...(backup && { backup }) };
   });
+
+/** A backup that fails is notified like any other, and does not fail the rotation. */
+async function backUp(
+  operation: Operation,
+  { zone, bucket }: InputOf<'RotateKeys'>,
+): Promise<string | undefined> {
+  const [id, what] = [`${workflowInfo().workflowId}-backup`, 'back up the new keys'];
+  try {
+    const result = await runChildOperationOnce(operation, {
+      type: 'EtcdBackupRestore',
+      id,
+      what,
+      input: { zone, bucket },
+    });
+    return (result as { readonly backup: string }).backup;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return undefined;
+  }
+}
 
 async function runPhase(run: Run, rotation: Rotation): Promise<Rotation> {
   const { operation, plan } = run;

@@ -15,7 +15,7 @@ import { PARENT_ACTORS_MEMO } from './authorization.ts';
 import { readAwsResourcesCreatedByCluster } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
-import { askAboutUnsafeUndo, type FailedUndo } from './questions.ts';
+import { whyUndoIsRefused, type FailedUndo } from './questions.ts';
 
 /** Registers a second child operation that undoes the given one if the parent operation fails later. */
 export const registerChildUndo = (
@@ -34,6 +34,12 @@ export async function runChildOperation(operation: Operation, child: ChildOperat
   const { what } = child;
   await operation.waitIfPaused();
   return operation.askOnFailure(what, () => operation.asStep(what, () => start(operation, child), child.id));
+}
+
+/** Runs a child operation that rolls back if it fails. Its failure is thrown without a question. */
+export async function runChildOperationOnce(operation: Operation, child: ChildOperation): Promise<unknown> {
+  await operation.waitIfPaused();
+  return operation.asStep(child.what, () => start(operation, child, 'roll-back'), child.id);
 }
 
 /** Runs a child operation that must run despite a pause, an abort or a failure. Its failure is thrown without a question. */
@@ -80,13 +86,12 @@ async function guardUndo(operation: Operation, undo: ChildOperation): Promise<vo
   if (whyNotRollBack === undefined) return;
   const checks = [whyNotRollBack];
   if (undo.type === 'DestroyZone') checks.unshift(() => whyNoBackup(operation, undo.input));
-  for (const check of checks)
-    for (let why = await check(); why !== undefined; why = await check()) {
-      const text = `The rollback would ${undo.what}, but ${why}`;
-      const choice = await askAboutUnsafeUndo(operation, text);
-      if (choice === 'keep') throw ApplicationFailure.nonRetryable(text, 'GateFailed' satisfies FailureType);
-      if (choice === 'continue') break;
-    }
+  for (const check of checks) {
+    const refusal = await whyUndoIsRefused(operation, () =>
+      check().then((why) => why && `The rollback would ${undo.what}, but ${why}`),
+    );
+    if (refusal) throw ApplicationFailure.nonRetryable(refusal, 'GateFailed' satisfies FailureType);
+  }
 }
 
 /** Backs up a zone, or returns why it cannot. */

@@ -1,16 +1,23 @@
 /** Ends an operation: cleans up after success, rolls back after a failure, and writes the operation's record. */
-import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
+import {
+  ApplicationFailure,
+  isCancellation,
+  log,
+  patched,
+  TemporalFailure,
+  workflowInfo,
+} from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind, type PlanOf } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
-import { failureType, NO_ROLLBACK_FAILURE_TYPE } from './failure-types.ts';
+import { failureType, markFailureAsNoRollback, NO_ROLLBACK_FAILURE_TYPE } from './failure-types.ts';
 import { writeTextToStoreInPages } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
-import type { FailedUndo } from './questions.ts';
+import { whyUndoIsRefused, type FailedUndo } from './questions.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { sweepForLeftoverResources, runUndosAndAskOnFailure, type UndoEntry } from './undo.ts';
 
@@ -63,13 +70,34 @@ function keptIds({ status, undos }: Operation, undone: readonly UndoEntry[]): Re
   return new Set([...undos.others, ...made]);
 }
 
+const isKept = (error: TemporalFailure): boolean =>
+  error instanceof ApplicationFailure && error.type === NO_ROLLBACK_FAILURE_TYPE;
+
+/** Returns a failure without a rollback instead, if `check` finds the rollback unsafe and no user insists on it. */
+async function guardRollback(
+  operation: Operation,
+  error: TemporalFailure,
+  check: () => Promise<string | undefined>,
+): Promise<TemporalFailure> {
+  operation.end(error);
+  operation.status.undoing('checking that a rollback is safe');
+  const why = await whyUndoIsRefused(operation, check);
+  return why === undefined
+    ? error
+    : markFailureAsNoRollback(
+        ApplicationFailure.nonRetryable(`${reasonOf(error)}. ${why}`, failureType(error)),
+      );
+}
+
 /** Rolls back a failed or aborted operation. Returns the failure that the workflow throws. */
 export async function finishFailedOperation(
   operation: Operation,
-  error: TemporalFailure,
+  failure: TemporalFailure,
 ): Promise<TemporalFailure> {
-  const { status, undos } = operation;
-  const kept = error instanceof ApplicationFailure && error.type === NO_ROLLBACK_FAILURE_TYPE;
+  const { status, undos, whyNotUndo } = operation;
+  const isGuarded = whyNotUndo !== undefined && !isKept(failure) && patched('own-undo-keeps-what-works');
+  const error = isGuarded ? await guardRollback(operation, failure, whyNotUndo) : failure;
+  const kept = isKept(error);
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
   status.undoing(outcome === 'aborted' ? ABORTED_OPERATION_STATUS_LINE : 'undoing what was done');
@@ -96,7 +124,12 @@ export async function finishFailedOperation(
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };
   await logFailure(() => writeRecord(operation, end));
   if (stuck.length + left.length > 0) return incompleteRollbackFailure(operation, stuck, left, error);
-  if (outcome === 'aborted') {
+  return failureToReport(operation, error);
+}
+
+function failureToReport(operation: Operation, error: TemporalFailure): TemporalFailure {
+  const kept = isKept(error);
+  if (isCancellation(error)) {
     return ApplicationFailure.create({
       type: 'Aborted',
       nonRetryable: true,

@@ -91,6 +91,9 @@ export class Operation extends RunControl {
   /** Set if the children build a zone that may get traffic. Says what is wrong with the zone that a rollback returns to. */
   whyNotRollBack: (() => Promise<string | undefined>) | undefined;
 
+  /** The same for the operation's own steps: says why undoing them would leave nothing that works. */
+  whyNotUndo: (() => Promise<string | undefined>) | undefined;
+
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));
 

@@ -30,6 +30,8 @@ export interface QuestionContext {
   readonly ending: TemporalFailure | undefined;
   /** Names the safety step in progress, which the user may skip if it fails. */
   readonly skipping?: string | undefined;
+  /** True once an urgent operation waits for this one to end. */
+  readonly isMakingWay?: boolean;
   end(reason: TemporalFailure): TemporalFailure;
 }
 
@@ -118,7 +120,7 @@ export async function askAboutFailedUndos(
   stuck: readonly FailedUndo[],
 ): Promise<'retry' | 'wait' | 'leave'> {
   const { status, input } = operation;
-  if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask') return 'leave';
+  if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask' || operation.isMakingWay) return 'leave';
   const steps = stuck.map(({ step }) => `"${step}"`).join(', ');
   const reasons = [...new Set(stuck.map(({ because }) => firstLine(because)))].join('; ');
   const choice = await openQuestion(
@@ -137,13 +139,29 @@ export async function askAboutFailedUndos(
   return choice as 'retry' | 'wait' | 'leave';
 }
 
-/** Asks about an undo that could remove the last thing that works. Without an answer, everything is kept. */
-export async function askAboutUnsafeUndo({ status, input }: QuestionContext, why: string): Promise<string> {
+/**
+ * Guards an undo that could remove the last thing that works. Without an answer, everything is kept.
+ *
+ * @param check says why the undo is unsafe
+ * @returns that reason, if the undo must not run
+ */
+export async function whyUndoIsRefused(
+  operation: QuestionContext,
+  check: () => Promise<string | undefined>,
+): Promise<string | undefined> {
+  for (let why = await check(); why !== undefined; why = await check()) {
+    const choice = await askAboutUnsafeUndo(operation, why);
+    if (choice !== 'retry') return choice === 'keep' ? why : undefined;
+  }
+  return undefined;
+}
+
+async function askAboutUnsafeUndo({ status, input }: QuestionContext, why: string): Promise<string> {
   if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask') return 'keep';
   const question = {
     id: status.nextQuestionId(),
     text: truncateMiddle(
-      `${firstLine(why)}. Check again, continue the rollback, or keep both zones?`,
+      `${firstLine(why)}. Check again, continue the rollback, or keep both the old and the new?`,
       LONGEST_QUESTION,
     ),
     choices: ['retry', 'continue', 'keep'],

@@ -4,8 +4,9 @@
  *
  * 1. Compare each resource in the manifest with its actual state.
  * 2. List resources that are tagged for the zone but are not in the manifest.
+ * 3. Check that the schedules and the watch of the zone file exist.
  */
-import { ApplicationFailure } from '@temporalio/workflow';
+import { ApplicationFailure, patched } from '@temporalio/workflow';
 import type { DriftPage } from '../../activities/zone/drift-queries.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
@@ -36,8 +37,18 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     );
     for (const { kind, id, step } of strays)
       all.push({ change: 'stray', kind, id, step, how: ['not in the manifest'] });
-    const drift = { zone, compared, differing: all.length, differences: all.slice(0, MAX_LISTED) };
-    if (all.length === 0 || !(isStartedBySchedule(actor) || isStartedByZoneWatch(actor))) return drift;
+    const warnings = patched('drift-checks-automation')
+      ? await operation.read['automation.missing']({ zone }, 'checking the schedules and the watch')
+      : [];
+    const drift = {
+      zone,
+      compared,
+      differing: all.length,
+      differences: all.slice(0, MAX_LISTED),
+      ...(warnings.length > 0 && { warnings }),
+    };
+    if (all.length + warnings.length === 0 || !(isStartedBySchedule(actor) || isStartedByZoneWatch(actor)))
+      return drift;
     // Users do not see the result of an automatic run, so report drift as a failure, which triggers a notification.
     throw ApplicationFailure.nonRetryable(
       truncate(driftText(drift), 2_000),

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { ClusterState, ClusterStateOptions } from '../../domain/cluster.ts';
+import { clusterProblems, type ClusterState, type ClusterStateOptions } from '../../domain/cluster.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
@@ -152,3 +152,8 @@ const orReason = <T>(what: string, check: Promise<T>): Promise<{ found?: T; reas
       return { reason: reason.includes(what) ? reason : `${what}: ${reason}` };
     },
   );
+
+export async function whyUnhealthy(zone: string): Promise<string | undefined> {
+  const [problem] = clusterProblems(await checkCluster(zone, { onlyIll: true }));
+  return problem && `${zone} is not healthy: ${problem}`;
+}

@@ -24,6 +24,7 @@ import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { createManifestEditor } from '../manifest/manifest.ts';
+import { whyUnhealthy } from './inspect.ts';
 
 export interface PromoteZoneResult {
   readonly zone: string;
@@ -56,6 +57,9 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
       await operation.mutateNonCancellable['environment.note'](noteOf(before), summary);
     });
     const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
+    if (from !== undefined && to !== undefined && from !== to)
+      operation.whyNotUndo = () =>
+        whyUnhealthy(from).then((why) => why && `The rollback would point DNS at ${from}, but ${why}`);
     await applyPlan(operation, [promotionStep(plan)], { refs });
     await waitForDnsPropagation(operation, plan);
     const after = noteOf(zonesBehindWildcardRecord(environment, plan.records));

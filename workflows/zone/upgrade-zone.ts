@@ -28,7 +28,7 @@ import { makePlan } from '../runtime/plan.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
-import { checkCluster, checkObjectReadiness } from './inspect.ts';
+import { checkCluster, checkObjectReadiness, whyUnhealthy } from './inspect.ts';
 import { InstanceHistory, STRICT_SOAK } from '../manifest/instance-history.ts';
 
 export interface UpgradeZoneResult {
@@ -70,11 +70,6 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
       );
     return { zone, to, names, destroyed };
   });
-
-async function whyUnhealthy(zone: string): Promise<string | undefined> {
-  const [problem] = clusterProblems(await checkCluster(zone, { onlyIll: true }));
-  return problem && `${zone} is not healthy: ${problem}`;
-}
 
 /** Patch id. Older runs do not recheck the services before the promotion, or the health before the destruction. */
 const RECHECKS = 'upgrade-looks-again';

@@ -1,5 +1,5 @@
-import type { CoreV1Api, V1ObjectMeta, V1PersistentVolume } from '@kubernetes/client-node';
-import { RECREATABLE_ANNOTATION } from '../../../domain/zone/kubernetes/cluster-resources.ts';
+import type { CoreV1Api, V1ObjectMeta, V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
+import { RECREATABLE_ANNOTATION, shortenNames } from '../../../domain/zone/kubernetes/cluster-resources.ts';
 
 const isDeclared = (metadata?: V1ObjectMeta): boolean =>
   metadata?.annotations?.[RECREATABLE_ANNOTATION] === 'true';
@@ -22,4 +22,38 @@ export async function listVolumesWithRecreatableData(core: CoreV1Api): Promise<V
   return volumes.items.filter(
     (volume) => isDeclared(volume.metadata) || declared.has(boundPvcName(volume) ?? ''),
   );
+}
+
+/** Labels by which provisioners tie a volume to one node, such as `kubernetes.io/hostname` or `topology.topolvm.io/node`. */
+const NODE_LABEL = /(^metadata\.name|\/(hostname|node|nodename|nodeid))$/i;
+
+/** The nodes that a volume is tied to. */
+const nodesOf = ({ spec }: V1PersistentVolume): string[] =>
+  (spec?.nodeAffinity?.required?.nodeSelectorTerms ?? [])
+    .flatMap(({ matchExpressions = [], matchFields = [] }) => [...matchExpressions, ...matchFields])
+    .flatMap(({ key, operator, values = [] }) => (operator === 'In' && NODE_LABEL.test(key) ? values : []));
+
+/** Whether a volume's data is on a node's own disks, and so is lost with the machine. */
+export const isLocalVolume = (volume: V1PersistentVolume): boolean =>
+  (volume.spec?.local ?? volume.spec?.hostPath) !== undefined || nodesOf(volume).length > 0;
+
+/** Describes the PersistentVolumes and writable host paths whose data is on a node. */
+export function dataStoredOnNode(
+  node: string,
+  pods: readonly V1Pod[],
+  volumes: readonly V1PersistentVolume[],
+): string[] {
+  const persistent = volumes
+    // A host path without a node affinity has data on every node that has ever mounted it.
+    .filter((one) => isLocalVolume(one) && (nodesOf(one).length === 0 || nodesOf(one).includes(node)))
+    .map((one) => `PersistentVolume ${[one.metadata?.name, boundPvcName(one) ?? []].flat().join(' of ')}`);
+  const paths = pods.flatMap(({ metadata, spec }) => {
+    const mounts = spec?.containers.flatMap(({ volumeMounts = [] }) => volumeMounts) ?? [];
+    return (spec?.volumes ?? [])
+      .filter(({ name }) => mounts.some((mount) => mount.name === name && !mount.readOnly))
+      .flatMap(({ hostPath }) => hostPath?.path ?? [])
+      .filter((path) => !/^\/(usr|lib\w*|run|var\/run|proc|sys|dev)(\/|$)/.test(path))
+      .map((path) => `host path ${path} of ${metadata?.namespace}/${metadata?.name}`);
+  });
+  return shortenNames([...persistent, ...paths]);
 }

@@ -1,5 +1,5 @@
 /** `zonewright etcd`: backs up a zone's etcd, and lists, pins, proves and restores its backups. */
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { redactUrls } from '../../../domain/text/url-credentials.ts';
@@ -104,6 +104,12 @@ export function addEtcdCommands(program: CliCommand): void {
         '--from-zone <zone>',
         'take the objects from a backup of this zone, which need not exist any more',
       )
+      .addOption(
+        new Option(
+          '--avoid <availability-zone>',
+          'restore without this availability zone (default: one in which no machine runs any more)',
+        ).conflicts(['namespace', 'allNamespaces', 'fromZone']),
+      )
       .description("restore a zone's etcd from a proven backup, or only its Kubernetes objects")
       .example('etcd restore zone03 latest --plan', 'Preview the restore')
       .example('etcd restore zone03 latest', 'Restore the latest proven backup')
@@ -112,9 +118,19 @@ export function addEtcdCommands(program: CliCommand): void {
         'etcd restore zone04 latest --namespace shop --from-zone zone03',
         'Copy a namespace from another zone',
       ),
-    async (sources, zone: string, selector: string, options: RestoreObjectsOptions) =>
+    async (
+      sources,
+      zone: string,
+      selector: string,
+      options: RestoreObjectsOptions & { readonly avoid?: string },
+    ) =>
       (options.namespace ?? options.allNamespaces ?? options.fromZone) === undefined
-        ? (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(sources, zone, selector)
+        ? (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(
+            sources,
+            zone,
+            selector,
+            options.avoid,
+          )
         : (await import('../../requests/restore-objects.ts')).prepareRestoreObjects(
             sources,
             zone,

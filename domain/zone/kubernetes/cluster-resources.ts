@@ -13,6 +13,7 @@ export interface PersistentVolume {
   readonly claim?: string;
   /** Whether the volume or its claim is annotated as recreatable. */
   readonly recreatable: boolean;
+  readonly isLocal?: boolean;
 }
 
 /** A fixed-size summary of a cluster's persistent volumes and cloud load balancers. */
@@ -20,6 +21,8 @@ export interface ClusterResources {
   readonly volumes: number;
   /** Names of the volumes that are not annotated as recreatable, for display. Absent if there are none. */
   readonly kept?: string;
+  /** Names of the volumes on the nodes' own disks. Absent if there are none, or the border is older than 0.4.0. */
+  readonly local?: string;
   /** Number of Services that have a cloud load balancer. */
   readonly loadBalancers: number;
 }
@@ -27,18 +30,21 @@ export interface ClusterResources {
 /** Maximum number of volume names to list, to keep messages short. */
 const SHOWN = 20;
 
+export const shortenNames = (names: readonly string[]): string[] =>
+  names.length > SHOWN ? [...names.slice(0, SHOWN), `${names.length - SHOWN} more`] : [...names];
+
+const namesOf = (volumes: readonly PersistentVolume[]): string =>
+  shortenNames(
+    volumes.map(({ volume, claim }) => (claim === undefined ? volume : `${volume} of ${claim}`)),
+  ).join(', ');
+
 export function summarizeClusterResources(
   volumes: readonly PersistentVolume[],
   loadBalancers: number,
 ): ClusterResources {
-  const kept = volumes.filter(({ recreatable }) => !recreatable);
-  const names = kept.map(({ volume, claim }) => (claim === undefined ? volume : `${volume} of ${claim}`));
-  const more = names.length > SHOWN ? [`${names.length - SHOWN} more`] : [];
-  return {
-    volumes: volumes.length,
-    loadBalancers,
-    ...(kept.length === 0 ? {} : { kept: [...names.slice(0, SHOWN), ...more].join(', ') }),
-  };
+  const kept = namesOf(volumes.filter(({ recreatable }) => !recreatable));
+  const local = namesOf(volumes.filter(({ isLocal }) => isLocal));
+  return { volumes: volumes.length, loadBalancers, ...(kept && { kept }), ...(local && { local }) };
 }
 
 /**

@@ -29,6 +29,8 @@ export interface NodeDrainSummary {
   readonly lost: readonly string[];
   /** The evicted pods that lose data in emptyDir volumes. */
   readonly emptied: readonly string[];
+  /** Local PersistentVolumes and writable host paths. Absent if there are none, or the border is older than 0.4.0. */
+  readonly stored?: readonly string[];
   /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
   /** Pods that stay until the machine is terminated: DaemonSet pods and static pods. */

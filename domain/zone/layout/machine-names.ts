@@ -1,6 +1,7 @@
 /** Machine names, and the step ids under which the manifest lists a machine's resources. */
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { borderAddressStep } from '../steps/network-steps.ts';
+import { AVAILABILITY_ZONE_COUNT } from './addresses.ts';
 
 /** The prefix of a machine's step ids. */
 export const machineStepIdPrefix = (machine: string): string => `machines/${machine}/`;
@@ -23,3 +24,7 @@ export function selectorForMachineResources(machine: string): {
   const address = named?.role === 'border' ? { steps: [borderAddressStep(named.slot)] } : {};
   return { prefixes: [machineStepIdPrefix(machine)], ...address };
 }
+
+/** The index of a machine's availability zone, from 0. */
+export const availabilityZoneIndex = (machine: string): number =>
+  (parseMachineName(machine)?.slot ?? 0) % AVAILABILITY_ZONE_COUNT;

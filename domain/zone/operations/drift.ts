@@ -19,12 +19,17 @@ export interface Drift {
   /** Number of resources that differ. `differences` may list only the first ones. */
   readonly differing: number;
   readonly differences: readonly ResourceDrift[];
+  /** The schedules and the watch that the zone file asks for and Temporal lacks. Absent if none is missing. */
+  readonly warnings?: readonly string[];
 }
 
 const MARKS = { missing: '−', changed: '~', stray: '+' };
 
+export const driftText = (drift: Drift): string =>
+  [resourcesText(drift), ...(drift.warnings ?? []).map((text) => `warning: ${text}`)].join('\n');
+
 /** Renders the drift as a diff from the manifest to AWS. */
-export function driftText({ zone, compared, differing, differences }: Drift): string {
+function resourcesText({ zone, compared, differing, differences }: Drift): string {
   if (differing === 0) return `${zone} matches its zone manifest: ${compared} resources compared`;
   return [
     `${zone} differs from its zone manifest in ${differing} of ${compared} resources`,

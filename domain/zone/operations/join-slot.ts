@@ -1,13 +1,8 @@
 /** Chooses the slot (the number in its name, which fixes its IP address) and the node pool of a joining machine. */
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
-import {
-  AVAILABILITY_ZONE_COUNT,
-  maxDirectors,
-  maxNodesInPodCidr,
-  maxMachinesOfRole,
-} from '../layout/addresses.ts';
-import { parseMachineName } from '../layout/machine-names.ts';
+import { maxDirectors, maxNodesInPodCidr, maxMachinesOfRole } from '../layout/addresses.ts';
+import { availabilityZoneIndex, parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneOverview } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
@@ -55,10 +50,6 @@ function freeSlots(role: MachineRole, slots: number, machines: readonly string[]
 /** Free worker node names in ascending order. */
 export const unusedWorkerNodeNames = (spec: ZoneSpec, machines: readonly string[]): string[] =>
   freeSlots('worker', maxWorkerNodes(spec), machines).map((slot) => `worker-${slot}`);
-
-/** The index of a machine's availability zone, from 0. */
-export const availabilityZoneIndex = (machine: string): number =>
-  (parseMachineName(machine)?.slot ?? 0) % AVAILABILITY_ZONE_COUNT;
 
 /**
  * Chooses the name of a worker node's replacement from the free names. If the zone runs the EBS CSI driver, prefers one

@@ -5,7 +5,11 @@
 import { ZonewrightError } from '../../errors.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { planMachineInSlot, type MachinePlan } from '../layout/layout.ts';
-import { parseMachineName, selectorForMachineResources } from '../layout/machine-names.ts';
+import {
+  availabilityZoneIndex,
+  parseMachineName,
+  selectorForMachineResources,
+} from '../layout/machine-names.ts';
 import { isDataLost, type ControlPlaneState, type ObservedMachine } from '../state/control-plane.ts';
 import { selectManifestEntries, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { certificatesStep, type RenderUserData } from '../steps/machine-steps.ts';
@@ -20,14 +24,20 @@ export interface RecoveryPlan {
   readonly displaced?: ObservedMachine;
   /** Whether enough directors for a quorum are running, could be started, or are terminated. */
   readonly quorum: ObservedMachine['state'];
-  /** Replacements of the borders that are not running. They come first, because a restore works through a border. */
+  /** If no border works, their replacements. They come first, because a restore works through a border. */
   readonly borders: readonly SameAddressReplacement[];
   /** The directors that join the restored one, in order. */
   readonly joins: readonly JoinPlan[];
+  /** Machines that the zone works without: other dead borders, and directors in an availability zone that is down. */
+  readonly optional?: readonly Pick<ObservedMachine, 'machine' | 'instanceId'>[];
 }
 
 /** True unless the zone has, and should have, one director, and that director and all borders are running. */
-export const needsRecovery = (manifest: ZoneManifest, { directors, borders }: ControlPlaneState): boolean =>
+export const needsRecovery = (
+  manifest: ZoneManifest,
+  { directors, borders, outages }: ControlPlaneState,
+): boolean =>
+  outages !== undefined ||
   manifest.spec.director.count !== 1 ||
   directors.length !== 1 ||
   directors.some(({ state }) => state !== 'running') ||
@@ -45,34 +55,55 @@ export const freeDirectorSlot = ({ spec }: ZoneManifest, taken: readonly string[
 /** @returns the plan, and the director that the backup is restored on */
 export function planRecovery(
   manifest: ZoneManifest,
-  { directors, borders }: ControlPlaneState,
+  { directors, borders, outages = [] }: ControlPlaneState,
   userDataOf: RenderUserData,
 ): { readonly recovery: RecoveryPlan; readonly machine: MachinePlan } {
-  const old = directors.map(({ machine }) => machine);
+  const isReachable = (name: string): boolean => !outages.includes(availabilityZoneIndex(name));
+  const slots = Array.from({ length: maxDirectors(manifest.spec) }, (_, slot) => `director-${slot}`);
+  const avoided = slots.filter((name) => !isReachable(name));
   const quorum = quorumState(directors);
-  const free = freeDirectorSlot(manifest, old);
-  const displaced = free === undefined ? chooseDisplaced(directors, quorum) : undefined;
+  const free = freeDirectorSlot(manifest, [...directors.map(({ machine }) => machine), ...avoided]);
+  const candidates = directors.filter(({ machine }) => isReachable(machine));
+  const displaced = free === undefined ? chooseDisplaced(candidates, quorum) : undefined;
   const slot = free ?? parseMachineName(displaced?.machine ?? '')?.slot ?? 0;
   const machine = planMachineInSlot(manifest.spec, 'director', slot);
   const restored = withOnlyDirector(manifest, machine.name, borders);
-  const joins: JoinPlan[] = [];
   // Directors may have joined without a change to the zone file. An even number is left by an unfinished operation.
   const count = Math.max(manifest.spec.director.count, directors.length - 1 + (directors.length % 2));
-  while (joins.length + 1 < count) {
-    const joined = joins.map((join) => join.machine.name);
-    joins.push(planJoin(restored, { role: 'director' }, userDataOf, joined));
-  }
+  const joining = [...slots.filter(isReachable), ...avoided]
+    .filter((name) => name !== machine.name)
+    .slice(0, count - 1);
+  const joins = joining
+    .filter(isReachable)
+    .map((name, at) =>
+      planJoin(restored, { role: 'director', machine: name }, userDataOf, joining.slice(0, at)),
+    );
   const dead = borders.filter((border) => !isWorking(manifest, border));
   const replacements = dead.flatMap((border) => replacementOf(manifest, restored, border, userDataOf));
-  if (dead.length === borders.length && replacements.length === 0)
+  const first =
+    dead.length < borders.length ? [] : bordersToReplaceFirst(manifest, replacements, isReachable);
+  const optional = [
+    ...joining.filter((name) => !isReachable(name)).map((name) => ({ machine: name })),
+    ...dead.filter((border) =>
+      replacements.some((one) => one.remove.machine === border.machine && !first.includes(one)),
+    ),
+  ];
+  const recovery = { directors, ...(displaced && { displaced }), quorum, borders: first, joins };
+  return { machine, recovery: { ...recovery, ...(optional.length > 0 && { optional }) } };
+}
+
+function bordersToReplaceFirst(
+  { zone }: ZoneManifest,
+  all: readonly SameAddressReplacement[],
+  isReachable: (machine: string) => boolean,
+): readonly SameAddressReplacement[] {
+  if (all.length === 0)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot restore zone "${manifest.zone}": its manifest lists no border that runs or can be replaced`,
+      `Cannot restore zone "${zone}": its manifest lists no border that runs or can be replaced`,
     );
-  return {
-    machine,
-    recovery: { directors, ...(displaced && { displaced }), quorum, borders: replacements, joins },
-  };
+  const reachable = all.filter(({ remove }) => isReachable(remove.machine));
+  return reachable.length > 0 ? reachable : all;
 }
 
 function quorumState(directors: readonly ObservedMachine[]): RecoveryPlan['quorum'] {

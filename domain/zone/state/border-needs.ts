@@ -102,7 +102,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
       'services.look',
       'services.projected',
     ],
-    optional: [...ENCRYPTING_SECRETS, ...ROTATING],
+    optional: [...ENCRYPTING_SECRETS, ...ROTATING, 'services.routed'],
   },
 };
 

@@ -1,6 +1,7 @@
 /** What EC2 reports about a zone's directors and borders. A restore is planned from it. */
 import { isExternalHostId } from '../../hosts.ts';
-import { parseMachineName, machineStepIdPrefix } from '../layout/machine-names.ts';
+import { InvalidInput } from '../../errors.ts';
+import { availabilityZoneIndex, parseMachineName, machineStepIdPrefix } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { etcdVolumeStep } from '../steps/slot-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from './manifest.ts';
@@ -19,6 +20,8 @@ export interface ObservedMachine {
 export interface ControlPlaneState {
   readonly directors: readonly ObservedMachine[];
   readonly borders: readonly ObservedMachine[];
+  /** The indexes of the availability zones that appear to be down. Absent if there are none. */
+  readonly outages?: readonly number[];
 }
 
 /** Reads states from EC2, by id. Ids that EC2 does not know are left out. */
@@ -43,9 +46,12 @@ export async function observeControlPlane(
   const directors = machinesInRole(manifest, 'director');
   const borders = machinesInRole(manifest, 'border');
   const instanceOf = (machine: string) => refs.get(instanceStep(machine))?.id;
+  const workers = machinesInRole(manifest, 'worker')
+    .filter((machine) => !isExternalHostId(instanceOf(machine)))
+    .slice(0, SAMPLED_WORKERS);
   const volumeOf = (machine: string) =>
     (refs.get(formerEtcdVolumeStep(machine)) ?? refs.get(etcdVolumeStep(machine)))?.id;
-  const instanceIds = [...directors, ...borders].flatMap((machine) => instanceOf(machine) ?? []);
+  const instanceIds = [...directors, ...borders, ...workers].flatMap((machine) => instanceOf(machine) ?? []);
   const volumeIds = directors.flatMap((machine) => volumeOf(machine) ?? []);
   const [instances, volumes] = await Promise.all([
     instanceIds.length === 0 ? undefined : sources.instances(instanceIds),
@@ -62,7 +68,36 @@ export async function observeControlPlane(
       hasVolume: !['deleting', 'deleted'].includes(volumes?.get(volumeOf(machine)) ?? 'deleted'),
     };
   };
-  return { directors: directors.map(observe), borders: borders.map(observe) };
+  const outages = outagesOf([...directors, ...borders, ...workers].map(observe));
+  return {
+    directors: directors.map(observe),
+    borders: borders.map(observe),
+    ...(outages.length > 0 && { outages }),
+  };
+}
+
+const SAMPLED_WORKERS = 30;
+
+/** An availability zone appears to be down if it has several machines, none of which runs, while others elsewhere do. */
+function outagesOf(machines: readonly ObservedMachine[]): number[] {
+  const isRunning = ({ state }: ObservedMachine): boolean => state === 'running';
+  if (!machines.some(isRunning)) return [];
+  return [...Map.groupBy(machines, ({ machine }) => availabilityZoneIndex(machine))]
+    .filter(([, some]) => some.length > 1 && !some.some(isRunning))
+    .map(([index]) => index)
+    .toSorted();
+}
+
+/** Replaces the guess with the availability zone that the user names, if any. */
+export function withNamedOutages(
+  observed: ControlPlaneState,
+  { spec: { availabilityZones } }: ZoneManifest,
+  avoid: string | undefined,
+): ControlPlaneState {
+  if (avoid === undefined) return observed;
+  if (availabilityZones.includes(avoid)) return { ...observed, outages: [availabilityZones.indexOf(avoid)] };
+  const expected = `one of ${availabilityZones.join(', ')}`;
+  throw new InvalidInput('the availability zone to avoid', [{ path: 'avoid', value: avoid, expected }]);
 }
 
 /** Maps a transitional state to the one that it ends in, so that a plan does not change from one second to the next. */

@@ -1,6 +1,6 @@
 /** Combines reports of stopped or unresponsive machines, and tells single machine failures from wider outages. */
 import { z } from 'zod';
-import { availabilityZoneIndex } from '../operations/join-slot.ts';
+import { availabilityZoneIndex } from '../layout/machine-names.ts';
 import {
   MAX_LISTED_DOWN_MACHINES,
   truncateDownMachineList,

@@ -1,10 +1,17 @@
-import type { Client } from '@temporalio/client';
-import { drillId } from '../../domain/etcd/drill-settings.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
-import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
-import type { Automation } from '../../domain/zone/operations/settings-request.ts';
-import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { drillId } from './etcd/drill-settings.ts';
+import { reasonOf } from './failures/failure.ts';
+import { backupScheduleId, findSchedule, type ScheduleClient } from './schedule-client.ts';
+import type { Automation } from './zone/operations/settings-request.ts';
+import { zoneWatchWorkflowId } from './zone/operations/watch.ts';
+import type { ZoneManifest } from './zone/state/manifest.ts';
+
+/** The part of Temporal's client that is used here. */
+interface Client {
+  readonly schedule: ScheduleClient;
+  readonly workflow: {
+    getHandle(id: string): { describe(): Promise<{ readonly status: { readonly name: string } }> };
+  };
+}
 
 interface MissingAutomation {
   readonly missing: Automation[];

@@ -1,0 +1,92 @@
+/** The end of a restore: it tries the machines that the zone can work without, and names what is still broken. */
+import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
+import type { ChildOperation } from '../../domain/operations.ts';
+import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { readRecordedServices } from '../manifest/services.ts';
+import { runChildOperationOnce } from '../runtime/child-operations.ts';
+import type { Operation } from '../runtime/operation.ts';
+
+export interface Remains {
+  /** The directors that joined the restored one. Absent if there are none. */
+  readonly joined?: readonly string[];
+  /** The borders that have a new machine. Absent if there are none. */
+  readonly borders?: readonly string[];
+  /** The machines that are stopped, not ready or missing. Absent if there are none. */
+  readonly down?: readonly string[];
+  /** Why machines are missing, and which services have no instance up. Absent if all is well. */
+  readonly problems?: readonly string[];
+}
+
+async function failureOf(work: Promise<unknown>): Promise<string | undefined> {
+  try {
+    await work;
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
+    return reasonOf(error);
+  }
+}
+
+export async function settleRemains<T extends Remains>(
+  operation: Operation,
+  { zone, recovery }: RestorePlan,
+  bucket: string,
+  restored: T,
+): Promise<T> {
+  if (!patched('restore-names-remains')) return restored;
+  let result = restored;
+  const add = (key: keyof Remains, text: string): void => {
+    result = { ...result, [key]: [...(result[key] ?? []), truncateMiddle(text, 1_000)] };
+  };
+  for (const { machine, instanceId } of recovery?.optional ?? []) {
+    const [id, place] = [`restore-${machine}-${zone}`, { zone, bucket, machine }];
+    const child: ChildOperation = machine.startsWith('director-')
+      ? { type: 'NodeJoin', id, what: `join ${machine}`, input: { ...place, role: 'director' } }
+      : { type: 'NodeReplace', id, what: `replace ${machine}`, input: { ...place, instanceId } };
+    const failure = await failureOf(runChildOperationOnce(operation, child));
+    add(failure ? 'down' : child.type === 'NodeJoin' ? 'joined' : 'borders', machine);
+    if (failure) add('problems', `cannot ${child.what}: ${failure}`);
+  }
+  const unserved = await whyNotServing(operation, zone, bucket);
+  if (unserved) add('problems', unserved);
+  for (const machine of await hungWorkers(operation, zone, bucket, result.down)) add('down', machine);
+  return result;
+}
+
+const then = 'the restore ends with a warning';
+
+async function whyNotServing(
+  operation: Operation,
+  zone: string,
+  bucket: string,
+): Promise<string | undefined> {
+  const names = await operation.read['services.names']({ bucket, zone }, 'listing the services');
+  const recorded = await readRecordedServices(operation, { bucket, zone }, names);
+  const wanted = names.filter((name) => recorded[name]?.generations.some(({ count }) => count > 0));
+  if (wanted.length === 0) return undefined;
+  const strength = Object.fromEntries(wanted.map((name) => [name, 1]));
+  const wait = { what: 'an instance of every service', giveUpMs: MINUTE, then, zone };
+  return failureOf(operation.waitOrThrow['services.routed']({ strength }, wait));
+}
+
+/** A node that was ready in the backup seems so for a while, whether or not it works. */
+async function hungWorkers(
+  operation: Operation,
+  zone: string,
+  bucket: string,
+  known: readonly string[] = [],
+): Promise<string[]> {
+  const all = await operation.read['manifest.workers'](
+    { bucket, key: manifestKey(zone) },
+    'listing the worker nodes',
+  );
+  const workers = Object.entries(all).filter(([machine]) => !known.includes(machine));
+  const wait = { what: 'the nodes to be ready', giveUpMs: 10_000, then, zone };
+  const late = await failureOf(
+    operation.waitOrThrow['nodes.ready']({ instanceIds: workers.map(([, id]) => id) }, wait),
+  );
+  return workers.filter(([, id]) => late?.includes(`${id}:`)).map(([machine]) => machine);
+}
