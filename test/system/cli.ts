@@ -75,3 +75,7 @@ export interface Step {
 
 export const operations = async (...args: string[]): Promise<Operation[]> =>
   (await json<{ operations: Operation[] }>('op', 'list', ...args)).operations;
+
+/** Resources that outlive a zone, including the records of operations. */
+export const OUTLIVES_ZONE =
+  /^(delegation-set |kms-key |image |snapshot |s3-prefix [\w-]+\/(audit\/|operations\/|zones\/|bakes\/|recipes |services ))/;

@@ -22,6 +22,7 @@ import { collectPages } from '../../domain/pagination.ts';
 export interface Machine {
   readonly id: string;
   readonly interfaceId: string;
+  readonly subnetId?: string;
   readonly privateIp: string;
   readonly publicIp: string | undefined;
 }
@@ -45,6 +46,7 @@ export async function machinesOf(zone: string, named = '*'): Promise<Map<string,
         {
           id: InstanceId,
           interfaceId: NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
+          subnetId: NetworkInterfaces?.[0]?.SubnetId,
           privateIp: PrivateIpAddress,
           publicIp: PublicIpAddress,
         },

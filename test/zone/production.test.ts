@@ -19,15 +19,12 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { awsProxy, good, inventory, json, run, until } from '../system/cli.ts';
+import { awsProxy, good, inventory, json, OUTLIVES_ZONE, run, until } from '../system/cli.ts';
 import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone06';
 const NAMES = ['border-0', 'border-1', 'director-0', 'director-1', 'director-2', 'worker-0', 'worker-1'];
-/** Resources that outlive a zone, including the records of operations. */
-const OUTLIVES_ZONE =
-  /^(delegation-set |kms-key |image |snapshot |s3-prefix [\w-]+\/(audit\/|operations\/|zones\/|bakes\/|recipes |services ))/;
 
 suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-production-'));

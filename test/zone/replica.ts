@@ -25,13 +25,17 @@ const PKI_POLICY = { RoleName: workerRoleName('pki'), PolicyName: 'replica' };
 export async function addReplica(): Promise<void> {
   setReplica(REPLICA);
   await good('aws', 'setup', '--replica', '--yes');
-  // On AWS, "aws setup" adds these statements. The sandbox's roles are not in a stack.
+  await allowReplica();
+  await restartWorkers();
+}
+
+/** On AWS, "aws setup" adds these statements. The sandbox's roles are not in a stack. */
+export async function allowReplica(): Promise<void> {
   const Statement = replicaWorkerStatements(REPLICA, sandbox());
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   await withAws(loadContext('sandbox'), ({ iam }) =>
     iam.send(new PutRolePolicyCommand({ ...PKI_POLICY, PolicyDocument })),
   );
-  await restartWorkers();
 }
 
 /** Stops copying backups, for later tests in the same sandbox. The locked copies stay until the sandbox is down. */

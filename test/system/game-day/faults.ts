@@ -1,0 +1,91 @@
+/** What can go wrong on a game day. A fault that ends by itself returns the function that ends it. */
+import { DescribeSubnetsCommand } from '@aws-sdk/client-ec2';
+import { awsProxy, sandbox } from '../cli.ts';
+import { machinesOf, powerCut, withEc2 } from '../machines.ts';
+import { mustRun, record, ZONE } from './commands.ts';
+import { killServe, serve } from './control-plane.ts';
+
+const recordRequest = (method, path, body) =>
+  record(
+    `curl -X ${method} ${sandbox().awsEndpoint}/_sandbox/${path}${body ? ` -d '${JSON.stringify(body)}'` : ''}`,
+  );
+
+async function oneOf(role, { draw }) {
+  const machines = [...(await machinesOf(ZONE))].filter(([name]) => name.startsWith(role));
+  return draw(machines.toSorted(([a], [b]) => a.localeCompare(b)));
+}
+
+async function stop([name, machine]) {
+  record(`aws ec2 stop-instances --force --instance-ids ${machine.id}  # ${name}`);
+  await powerCut(machine);
+}
+
+async function failCalls(faults) {
+  recordRequest('POST', 'faults', faults);
+  await awsProxy().fault(faults);
+  return () => {
+    recordRequest('DELETE', 'faults');
+    return awsProxy().clearFaults();
+  };
+}
+
+async function setLink([name, { id }], up) {
+  if ((await machinesOf(ZONE)).get(name)?.id !== id) return;
+  record(`# ${name}`);
+  recordRequest('POST', 'links', { instances: [id], up });
+  await awsProxy().links([id], up);
+}
+
+/** The second availability zone has a director and a border, but not the NAT gateway. */
+async function loseAvailabilityZone() {
+  const Filters = [
+    { Name: 'tag:zonewright:zone', Values: [ZONE] },
+    { Name: 'availability-zone', Values: ['us-east-1b'] },
+  ];
+  const { Subnets } = await withEc2((ec2) => ec2.send(new DescribeSubnetsCommand({ Filters })));
+  const subnets = Subnets.map(({ SubnetId }) => SubnetId);
+  const machines = [...(await machinesOf(ZONE))].filter(([, { subnetId }]) => subnets.includes(subnetId));
+  const launches = [
+    ...subnets.map((id) => ({ 'NetworkInterface.1.SubnetId': id })),
+    ...machines.map(([, { interfaceId }]) => ({ 'NetworkInterface.1.NetworkInterfaceId': interfaceId })),
+  ];
+  const effect = { kind: 'error', code: 'InsufficientInstanceCapacity', status: 500 };
+  const end = await failCalls(
+    launches.map((params) => ({ match: { service: 'ec2', action: 'RunInstances', params }, effect })),
+  );
+  await Promise.all(machines.map(stop));
+  return end;
+}
+
+export const FAULTS = {
+  'serve is killed': () => killServe().then(serve),
+  'a worker node loses power': (day) => oneOf('worker', day).then(stop),
+  'a director loses power': (day) => oneOf('director', day).then(stop),
+  'a border loses power': (day) => oneOf('border', day).then(stop),
+  'a worker node hangs': async (day) => {
+    const worker = await oneOf('worker', day);
+    await setLink(worker, false);
+    return () => setLink(worker, true);
+  },
+  'responses of AWS are lost': () =>
+    failCalls(
+      [
+        { service: 'ec2', action: '*Instances', times: 4 },
+        { service: 's3', action: 'PutObject', times: 6 },
+      ].map((match) => ({
+        match,
+        effect: { kind: 'error', code: 'InternalError', status: 500, when: 'after' },
+      })),
+    ),
+  'the backup schedule is deleted': async () => void (await mustRun(`schedule rm backup-${ZONE} --yes`)),
+};
+
+/** These come with a restore. */
+export const DISASTERS = {
+  'an availability zone is down': loseAvailabilityZone,
+  'etcd loses its quorum': async () => {
+    const directors = [...(await machinesOf(ZONE))].filter(([name]) => /^director-[12]$/.test(name));
+    await Promise.all(directors.map(stop));
+  },
+  'a worker node hangs': FAULTS['a worker node hangs'],
+};
