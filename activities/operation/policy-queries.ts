@@ -1,4 +1,4 @@
-/** What an operation reads in order to apply the approval policy. */
+/** What an operation reads in order to apply the approval policy and the retention rules. */
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
@@ -7,6 +7,7 @@ import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts'
 import { scheduleKey } from '../../domain/schedules.ts';
 import { readSchedule, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 
 export interface ScheduledStart {
   /** The id of the schedule that the operation's actor names. */
@@ -33,6 +34,16 @@ export const policyQueries = (
       (isOldBackup(start) ? await findSchedule(temporal.schedule, start.id) : undefined);
     return schedule?.type === start.type && isEqualJson(schedule.input, start.input);
   }),
+
+  /** True while an operation is open that may read one of this zone's backups. Other zones can restore from them too. */
+  'restores.open': asActivity(
+    'look for open restores',
+    async ({ zone }: { readonly zone: string }): Promise<boolean> => {
+      const own = `WorkflowType = 'EtcdRestore' AND ${SEARCH_ATTRIBUTES.zone} = ${JSON.stringify(zone)}`;
+      const query = `ExecutionStatus = 'Running' AND ((${own}) OR WorkflowType IN ('RestoreObjects', 'RecoverZone'))`;
+      return (await temporal.workflow.count(query)).count > 0;
+    },
+  ),
 
   /** True if the zone store says that failed machines of this zone are replaced automatically. */
   'watch.enabled': asActivity(

@@ -8,7 +8,7 @@ import { readServices, withContainerImages } from '../services/read-services.ts'
 import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
 import { assertNoUrlCredentialsInServices } from '../credentials-in-files.ts';
 import { documentName, type UserDocument } from '../yaml-file.ts';
-import type { OperationRequest } from './request.ts';
+import { operationRequest, type OperationRequest } from './request.ts';
 import type { RollFlags } from './roll-options.ts';
 import { prepareServiceChange } from './service-change.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -104,7 +104,9 @@ export async function prepareServiceRollback(
   const { spec } = selectRollbackRevision(revisions, zoneState, service, to);
   const request = await prepareServiceChange(sources, zoneState, { service, spec }, flags);
   // A queued rollback must not pass the rolls that it is meant to follow.
-  return request.input.queued ? request : { ...request, input: { ...request.input, urgent: true } };
+  return request.input.queued
+    ? request
+    : operationRequest({ ...request, input: { ...request.input, urgent: true } });
 }
 
 /** Reads the service from `--file`. Returns undefined if only `--image` is given. */

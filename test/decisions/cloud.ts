@@ -72,6 +72,8 @@ export class Cloud {
   readonly others = new Map<string, World>();
   /** Every attempt, in order: `node.look`, `instance.create machines/worker-1/instance`. */
   readonly calls: string[] = [];
+  /** The workflow id of each call. */
+  readonly callers: string[] = [];
   /** The calls that are mutations. */
   readonly changes: string[] = [];
   faults: readonly Fault[] = [];
@@ -95,13 +97,14 @@ export class Cloud {
 
   readonly perform = asActivity('act', async (activity: string, input: unknown): Promise<unknown> => {
     const call = callOf(activity, input);
+    const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
     this.calls.push(call);
+    this.callers.push(workflowId);
     const fault = this.faults.find(
       (one) => one.call === call && one.nth === this.calls.filter((other) => other === call).length,
     );
     if (fault?.when === 'before its effect') fails('CloudRefused').throw();
     if (isHandlerCall(activity) || 'lease' in (input as object)) this.changes.push(call);
-    const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
     if (this.#interruption?.during === call)
       this.#stop ??= this.#interruption.by(() => this.#held, workflowId);
     await this.#stopped(activity);

@@ -138,6 +138,13 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
     then: 'GateFailed',
   },
   {
+    when: 'a restore awaits its approval, so that no backup may expire',
+    answers: { 'restores.open': true },
+    then: 'done',
+    left: [BACKUP],
+    check: ({ cloud }) => assert.ok(!cloud.calls.includes('backup.retain')),
+  },
+  {
     when: 'expired backups cannot be deleted',
     answers: { 'backup.retain': fails('CloudRefused') },
     then: 'done',

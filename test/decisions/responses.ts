@@ -63,6 +63,7 @@ export const defaultResponses: Responses = {
   'zone.tagged': nothing,
   'zone.controllerTags': nothing,
   'automation.missing': () => [],
+  'restores.open': () => false,
   'parts.drift': (_, world) => ({ compared: manifestOf(world).made.length, differences: [] }),
 
   'apiserver.ready': ({ address = 'localhost' }) => ({ server: `https://${address}:6443` }),

@@ -64,11 +64,19 @@ export class Run {
     );
     const explainOf = (handle: WorkflowHandle) => () => handle.query<Explanation>('explain');
     const explain = explainOf(this.handle);
-    const { noReturn } = await explain();
+    const { noReturn, state: now } = await explain();
+    // It has succeeded, and is deleting its temporary resources.
+    if (now === 'undoing') return [];
     if (by === 'cancel') await this.handle.cancel();
     else await this.control('abort');
     if (noReturn !== undefined) return [];
     await eventually(explain, ({ state }) => state === 'undoing');
+    const child = await explainOf(running)();
+    if (
+      child.noReturn !== undefined ||
+      (child.type === 'DestroyZone' && running.workflowId !== this.handle.workflowId)
+    )
+      return [];
     await eventually(explainOf(running), ({ state }) => state === 'undoing');
     const { raw } = await running.describe();
     return (raw.pendingActivities ?? []).filter(isCancelled).map(({ activityId }) => activityId ?? '');

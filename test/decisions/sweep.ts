@@ -17,12 +17,21 @@ const SAMPLED_TYPES = [
 ];
 const SAMPLE_SIZE = 4;
 
-/** The calls of a run, each with the number of its occurrence. Sorted, because parallel calls come in any order. */
-const pointsOf = ({ cloud }) =>
-  cloud.calls
-    .filter((call) => !['record.write', 'page.write'].includes(call))
-    .toSorted()
-    .map((call, at, all) => ({ call, nth: at - all.indexOf(call) + 1 }));
+/** The calls of a run, each with the number of its occurrence. A child has its own sweep, so three of its calls suffice. */
+function pointsOf({ cloud: { calls, callers }, handle }) {
+  const points = calls
+    .map((call, at) => ({
+      call,
+      nth: calls.slice(0, at + 1).filter((one) => one === call).length,
+      by: callers[at],
+    }))
+    .filter(({ call }) => !['record.write', 'page.write'].includes(call));
+  const chosen = [...Map.groupBy(points, ({ by }) => by)].flatMap(([by, own]) =>
+    by === handle.workflowId ? own : [...new Set([own[0], own[own.length >> 1], own.at(-1)])],
+  );
+  // Parallel calls come in any order.
+  return chosen.toSorted((a, b) => a.call.localeCompare(b.call));
+}
 
 function disturbancesAt(point, { cloud }) {
   const { call, nth } = point;

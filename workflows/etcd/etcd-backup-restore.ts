@@ -30,6 +30,8 @@ import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { defragmentEtcdWhenDue } from './defragment-when-due.ts';
 import { copyBackupToReplica } from './replicate.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 
 export interface EtcdBackupResult {
   readonly backup: string;
@@ -177,6 +179,8 @@ async function applyRetention(
   const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
+    if (patched('retention-waits-for-restores') && (await isRestoreOpen(zone)))
+      return { removed: [], notRemoved: 'a restore is open, and may need one of them' };
     const { removed } = await operation.asStep(
       'retention',
       () =>
@@ -195,3 +199,10 @@ async function applyRetention(
     return { removed: [], notRemoved: reasonOf(error) };
   }
 }
+
+/** A restore pins its backup only once it is approved and has the lock, which can take hours. */
+const isRestoreOpen = (zone: string): Promise<boolean> =>
+  scheduleReadOnlyActivity['restores.open'](
+    { zone },
+    { ...SHORT_ACTIVITY_OPTIONS, summary: 'looking for open restores' },
+  );

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../until.ts';
 import { read, record, runAs, ZONE } from './commands.ts';
 
-const LONGEST_WAIT_MS = 10 * 60_000;
+const LONGEST_WAIT_MS = 15 * 60_000;
 /** The answers that let a recovery continue. */
 const GO_ON = ['approve', 'restore', 'terminate', 'delete', 'skip'];
 

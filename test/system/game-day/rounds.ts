@@ -1,4 +1,5 @@
 /** A round starts routine work, lets something break, and then needs urgent work done before any question is answered. */
+import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -101,6 +102,7 @@ export async function play(day, { routine, control, fault, urgent, seconds }) {
   record(`# ${routine} is ${control}, ${fault}, and ${urgent} is needed`);
   await day.write();
   const { result } = JSON.parse(await mustRun(`etcd backup ${ZONE} --json`));
+  assert.equal(result.notRemoved, undefined);
   const backedUp = { backup: result.backup, acknowledged: day.acknowledged };
   await day.write();
   if (urgent === 'a restore') await mustRun(`${day.release('api')} --yes`);
