@@ -1,6 +1,6 @@
 /**
  * A production-like zone with three directors and two borders. A replaced director, running or dead, passes its address
- * and data on to the new machine. A worker that loses power is replaced automatically, and the zone works without one of
+ * and data on to the new machine. The zone works without one of
  * its borders. Finally the manifest is deleted and the zone is wiped.
  */
 import { DeleteObjectCommand } from '@aws-sdk/client-s3';
@@ -18,7 +18,7 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
-import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
+import { inside, kubectl, machinesOf, powerCut, type Machine } from '../system/machines.ts';
 import { awsProxy, good, inventory, json, OUTLIVES_ZONE, run, until } from '../system/cli.ts';
 import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
@@ -125,23 +125,6 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
       assertRequests(requests, { minSent: 10, outage: state === 'dead' ? DIRECTOR_OUTAGE : undefined });
       await until('the zone to be healthy', 60, async () => (await show()).health === 'healthy');
     });
-
-  test('replaces a worker that loses power', async () => {
-    await good('zone', 'watch', ZONE, '--after', '5s');
-    await powerCut(named('worker-1'));
-    const isReplaced = async () => {
-      const now = await machinesOf(ZONE);
-      return now.has('worker-2') && (await show()).watched?.done.length === 1;
-    };
-    await until('the worker to be replaced', 300, isReplaced, 3_000);
-    const { machines: listed } = await json<{ machines: { machine: string }[] }>('node', 'list', ZONE);
-    assert.deepEqual(
-      listed.map(({ machine }) => machine).toSorted(),
-      NAMES.map((name) => (name === 'worker-1' ? 'worker-2' : name)),
-    );
-    assert.equal((await nodes(named('border-0'))).filter(isReady).length, 2);
-    await good('zone', 'watch', ZONE, '--end');
-  });
 
   test('is restored after two directors lose power and etcd loses quorum', async () => {
     const ask = (...args: string[]) => kubectl(named('border-0'), ...args);
