@@ -28,12 +28,15 @@ export async function askHoldersToMakeWay(
   const details = lastHeartbeatDetails() as { readonly holders?: Record<string, Seen> } | undefined;
   const [seen, nowMs]: [Record<string, Seen>, number] = [{}, temporalNow()];
   const revokes: string[] = [];
-  for (const { operation, workflowId } of holders) {
+  for (const { operation, workflowId, interrupts } of holders) {
     const before = (seen[operation] = details?.holders?.[operation] ?? { since: nowMs });
     const handle = temporal.workflow.getHandle(workflowId);
     try {
       const status = (await handle.describe()).memo?.['explain'] as Explanation | undefined;
-      if (!status || !mustMakeWay(status, request, { waitedMs: nowMs - before.since, nowMs }, waits))
+      if (
+        !status ||
+        !mustMakeWay({ ...status, interrupts }, request, { waitedMs: nowMs - before.since, nowMs }, waits)
+      )
         continue;
       const toldDuring = status.question?.id ?? status.paused?.since ?? '';
       const message: LockReply = { operation, kind: 'make way', to: request.workflowId };

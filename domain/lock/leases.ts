@@ -16,6 +16,8 @@ const participantSchema = lockScopeSchema.extend({
    */
   firstRunId: z.string().min(1),
   type: z.string().min(1),
+  /** Which holders must make way for it: those that are blocked or paused, or after a while also the others. */
+  interrupts: z.enum(['idle', 'any']).optional(),
 });
 
 const holderSchema = participantSchema.extend({
@@ -40,8 +42,6 @@ export const lockRequestSchema = participantSchema.extend({
   under: z.string().optional(),
   /** Set for a restore, a repair or a rollback, which goes before the other queued requests. */
   urgent: z.literal(true).optional(),
-  /** Which holders must make way: those that are blocked or paused, or after a while also the others. */
-  interrupts: z.enum(['idle', 'any']).optional(),
   /** The operations that have not made way in time, and so lose their lease. */
   revokes: z.array(z.string()).optional(),
 });
@@ -177,8 +177,8 @@ function admitRequests(holding: LockState, requests: readonly LockRequest[], sin
   for (const request of requests) {
     if (holdsLock({ ...holding, holders }, request)) continue;
     const parent = holders.find(({ workflowId, over }) => workflowId === request.under && over === undefined);
-    const { operation, workflowId, firstRunId, type, services } = request;
-    const holder = { operation, workflowId, firstRunId, type };
+    const { operation, workflowId, firstRunId, type, services, interrupts } = request;
+    const holder = { operation, workflowId, firstRunId, type, ...(interrupts && { interrupts }) };
     if (parent) holders.push({ ...holder, ...shareOf(parent, since) });
     else if (
       holders.length >= MAX_HOLDERS ||

@@ -8,7 +8,7 @@ import type { LockRequest, OperationLiveness } from './leases.ts';
 
 export const MAKE_WAY_REASON = 'urgent work needs the zone lock';
 
-const RECOVERY_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects', 'NodeReplace'];
+const RESTORE_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects'];
 
 /** There is no working zone to recover while one of these runs. */
 const UNINTERRUPTED_TYPES: readonly string[] = ['CreateZone', 'DestroyZone', 'WipeZone', 'AdoptZone'];
@@ -28,12 +28,18 @@ export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgen
   if ('onlyOff' in input && input.onlyOff === true) return { urgent: true, interrupts: 'idle' };
   if ('urgent' in input && input.urgent === true) return { urgent: true, interrupts: 'any' };
   if (type === 'NodeReplace') return { urgent: true };
-  return RECOVERY_TYPES.includes(type) ? { urgent: true, interrupts: 'any' } : {};
+  return RESTORE_TYPES.includes(type) ? { urgent: true, interrupts: 'any' } : {};
 }
 
 /** @param waitedMs how long the request has waited for this holder */
 export function mustMakeWay(
-  { type, state, question, paused }: Pick<Explanation, 'type' | 'state' | 'question' | 'paused'>,
+  {
+    type,
+    state,
+    question,
+    paused,
+    interrupts,
+  }: Pick<Explanation, 'type' | 'state' | 'question' | 'paused'> & Pick<LockRequest, 'interrupts'>,
   request: Pick<LockRequest, 'type' | 'interrupts'>,
   { waitedMs, nowMs }: { readonly waitedMs: number; readonly nowMs: number },
   waits: UrgentWaits = URGENT_WAITS,
@@ -42,7 +48,8 @@ export function mustMakeWay(
   if (request.type === 'EtcdRestore' && waitedMs >= waits.restoreMs) return true;
   if (paused || state === 'undoing') return true;
   if (question) return Date.parse(question.deadline) - nowMs > MINUTE;
-  if (RECOVERY_TYPES.includes(type)) return false;
+  // The holder is urgent too.
+  if (interrupts) return state === 'blocked' && waitedMs >= waits.othersMs;
   return state === 'blocked' || (request.interrupts === 'any' && waitedMs >= waits.othersMs);
 }
 
