@@ -53,7 +53,7 @@ suite('resource handlers for DNS', () => {
       plan: { callerReference: 'unlucky' },
     };
     const first = await sets.create(input);
-    const parent = { Name: 'unlucky.example', CallerReference: 'parent', DelegationSetId: first.id };
+    const parent = { Name: 'unlucky.example', CallerReference: 'unlucky', DelegationSetId: first.id };
     await cloud.clients.route53.send(new CreateHostedZoneCommand(parent));
     const second = await sets.create(input);
     assert.notDeepEqual(second.nameServers, first.nameServers);

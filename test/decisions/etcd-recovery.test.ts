@@ -165,8 +165,11 @@ decisionTable({ type, world: stopped, input }, [
   },
 ]);
 
-const outage = three.copy();
-outage.off = instances('director-1', 'worker-1').map((step) => three.idOf(step));
+const outage = activeZone({
+  director: three.manifest.spec.director,
+  workers: [{ instanceType: 't3.medium', count: 2 }],
+});
+outage.off = instances('director-1', 'worker-1').map((step) => outage.idOf(step));
 decisionTable({ type, world: outage, input, isAlone: true }, [
   {
     when: 'an availability zone is down',

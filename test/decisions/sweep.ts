@@ -18,7 +18,7 @@ const SAMPLED_TYPES = [
 const SAMPLE_SIZE = 4;
 
 /** The calls of a run, each with the number of its occurrence. A child has its own sweep, so three of its calls suffice. */
-function pointsOf({ cloud: { calls, callers }, handle }) {
+function pointsOf({ cloud: { calls, callers, changes }, handle }) {
   const points = calls
     .map((call, at) => ({
       call,
@@ -26,8 +26,15 @@ function pointsOf({ cloud: { calls, callers }, handle }) {
       by: callers[at],
     }))
     .filter(({ call }) => !['record.write', 'page.write'].includes(call));
+  // A soak repeats the same queries, of which the first two and the last suffice.
+  const isNew = (point, _, own) => {
+    const same = own.filter(({ call }) => call === point.call);
+    return (
+      changes.includes(point.call) || same.length < 8 || [...same.slice(0, 2), same.at(-1)].includes(point)
+    );
+  };
   const chosen = [...Map.groupBy(points, ({ by }) => by)].flatMap(([by, own]) =>
-    by === handle.workflowId ? own : [...new Set([own[0], own[own.length >> 1], own.at(-1)])],
+    by === handle.workflowId ? own.filter(isNew) : [...new Set([own[0], own[own.length >> 1], own.at(-1)])],
   );
   // Parallel calls come in any order.
   return chosen.toSorted((a, b) => a.call.localeCompare(b.call));
@@ -65,10 +72,12 @@ async function assertInvariants(run, setting, undisturbed) {
   const optional = setting.type === 'RotateKeys' ? ['folder'] : [];
   if (type === 'done')
     assert.deepEqual(without(stepsOf(world), optional), without(stepsOf(undisturbed.cloud.world), optional));
+  // The delegation set is shared by all zones, and an upgrade points DNS back with a promotion of its own.
+  const stays = ['dns/delegation-set', ...(setting.type === 'UpgradeZone' ? ['environment/names'] : [])];
   if (/everything was undone|nothing was created/.test(message))
     assert.deepEqual(
-      { message, steps: stepsOf(world), services: versionsOf(world) },
-      { message, steps: stepsOf(setting.world), services: versionsOf(setting.world) },
+      { message, steps: without(stepsOf(world), stays), services: versionsOf(world) },
+      { message, steps: without(stepsOf(setting.world), stays), services: versionsOf(setting.world) },
     );
 }
 

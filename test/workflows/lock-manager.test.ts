@@ -28,7 +28,7 @@ suite('the zone lock manager', () => {
 
   async function beginBlocked(zone) {
     const blocked = await stage.begin(zone, 'blocked', 'web', 'ToyBlocked');
-    await waitForQuestion(blocked);
+    await waitForQuestion({ handle: blocked });
     return blocked;
   }
 
