@@ -29,7 +29,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
-import { putObject } from '../cloud/store/objects.ts';
+import { putObject, readObject } from '../cloud/store/objects.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -48,7 +48,7 @@ export const scheduleMutations = (
         : putSchedule({ s3, temporal, bucket }, scheduleOf(id, schedule)),
   ),
 
-  /** Deletes every schedule of a zone, including those that only Temporal or only the zone store has. */
+  /** Deletes the settings of a zone's watch, and its schedules, including those that only Temporal or only the zone store has. */
   'schedules.remove': asActivity(
     "delete the zone's schedules",
     async ({ zone }: { readonly zone: string }) => {
@@ -57,6 +57,9 @@ export const scheduleMutations = (
       const live = await findZoneSchedules(temporal.schedule, zone);
       for (const id of new Set([...stored, ...live].map((schedule) => schedule.id)))
         await deleteSchedule({ s3, temporal, bucket }, id);
+      const key = zoneWatchStoreKey(zone);
+      if (await readObject(s3, { bucket, key }, signal))
+        await s3.send(new DeleteObjectCommand({ Bucket: bucket, Key: key }), { abortSignal: signal });
     },
   ),
 

@@ -59,7 +59,9 @@ export async function checkBackupsContinue() {
 
 export async function checkNothingIsLeft(before) {
   const isLeft = (one) =>
-    !before.includes(one) && !OUTLIVES_ZONE.test(one) && !/^s3-prefix \S+(-replica\/|\/proofs)/.test(one);
+    !before.includes(one) &&
+    !OUTLIVES_ZONE.test(one) &&
+    !/^s3-prefix \S+(-replica\/|\/approvals\/spent)/.test(one);
   assert.deepEqual((await inventory()).filter(isLeft), []);
   assert.deepEqual((await read('schedule list --json')).schedules, []);
   await until(
