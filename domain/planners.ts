@@ -193,7 +193,7 @@ export const planners = {
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),
 
   EtcdRestore: async (
-    { zone, backup, recover, onlyIfLost, avoid }: InputOf<'EtcdRestore'>,
+    { zone, backup, recover, onlyIfLost, avoid, approvedPlan }: InputOf<'EtcdRestore'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     const { seen, ...found } = await sources.backup(zone, backup);
@@ -204,7 +204,11 @@ export const planners = {
       ? undefined
       : withNamedOutages(await sources.controlPlane(manifest), manifest, avoid);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
-    return { ...planRestore(manifest, found, userData.node, observed), seen };
+    const plan = planRestore(manifest, found, userData.node, observed);
+    if (!observed || approvedPlan === undefined || approvedPlan === plan.hash) return { ...plan, seen };
+    const { directors, borders } = observed;
+    const earlier = planRestore(manifest, found, userData.node, { directors, borders, bordersFirst: true });
+    return { ...(earlier.hash === approvedPlan ? earlier : plan), seen };
   },
 
   RecoverZone: async (

@@ -28,6 +28,8 @@ import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import { requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
+import { reservedMachineCidrs } from '../../domain/zone/layout/addresses.ts';
+import { subnetStep } from '../../domain/zone/steps/network-steps.ts';
 
 export const vpcHandler = ({
   ec2,
@@ -90,7 +92,11 @@ export const subnetHandler = ({
     return { id: requireAwsResponseField(Subnet?.SubnetId, 'SubnetId') };
   },
 
-  async complete(ref, { reserved }, { signal: abortSignal }) {
+  async complete(ref, plan, { owner, signal: abortSignal }) {
+    // These ranges are not in the plan, whose hash released clients compute.
+    const reserved = owner.step.startsWith(subnetStep('private'))
+      ? reservedMachineCidrs(plan.cidr)
+      : plan.reserved;
     if (reserved === undefined) return ref;
     const SubnetId = ref.id;
     const { SubnetIpv4CidrReservations: existing = [] } = await ec2.send(

@@ -19,6 +19,7 @@ import {
   zoneAddresses,
   zoneCidr,
   MAX_ZONES,
+  reservedMachineCidrs,
 } from '../../domain/zone/layout/addresses.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../domain/pki/facts.ts';
 
@@ -181,3 +182,13 @@ for (const [a, b, expected] of [
     assert.equal(cidrsOverlap(parseCidr(a), parseCidr(b)), expected);
   });
 }
+
+test('the reserved ranges of a private subnet hold every director and worker node', () => {
+  assert.deepEqual(reservedMachineCidrs('10.0.0.128/25'), [
+    '10.0.0.138/31',
+    '10.0.0.148/30',
+    '10.0.0.152/29',
+    '10.0.0.160/27',
+    '10.0.0.192/26',
+  ]);
+});

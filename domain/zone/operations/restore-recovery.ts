@@ -55,7 +55,7 @@ export const freeDirectorSlot = ({ spec }: ZoneManifest, taken: readonly string[
 /** @returns the plan, and the director that the backup is restored on */
 export function planRecovery(
   manifest: ZoneManifest,
-  { directors, borders, outages = [] }: ControlPlaneState,
+  { directors, borders, outages = [], bordersFirst }: ControlPlaneState,
   userDataOf: RenderUserData,
 ): { readonly recovery: RecoveryPlan; readonly machine: MachinePlan } {
   const isReachable = (name: string): boolean => !outages.includes(availabilityZoneIndex(name));
@@ -81,7 +81,9 @@ export function planRecovery(
   const dead = borders.filter((border) => !isWorking(manifest, border));
   const replacements = dead.flatMap((border) => replacementOf(manifest, restored, border, userDataOf));
   const first =
-    dead.length < borders.length ? [] : bordersToReplaceFirst(manifest, replacements, isReachable);
+    dead.length < borders.length
+      ? replacements.filter(() => bordersFirst)
+      : bordersToReplaceFirst(manifest, replacements, isReachable);
   const optional = [
     ...joining.filter((name) => !isReachable(name)).map((name) => ({ machine: name })),
     ...dead.filter((border) =>

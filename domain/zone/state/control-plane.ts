@@ -22,6 +22,8 @@ export interface ControlPlaneState {
   readonly borders: readonly ObservedMachine[];
   /** The indexes of the availability zones that appear to be down. Absent if there are none. */
   readonly outages?: readonly number[];
+  /** Replace every dead border before the restore, as a client of 0.3.0 plans it. */
+  readonly bordersFirst?: true;
 }
 
 /** Reads states from EC2, by id. Ids that EC2 does not know are left out. */

@@ -1,6 +1,6 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { aclEntries } from '../spec/acl.ts';
-import { reservedBorderCidrs, reservedMachineCidrs, AZ_LETTERS, natIp } from '../layout/addresses.ts';
+import { reservedBorderCidrs, AZ_LETTERS, natIp } from '../layout/addresses.ts';
 import { hasLoadBalancers, machinesWithRole, type ZoneLayout } from '../layout/layout.ts';
 
 export type AzLetter = (typeof AZ_LETTERS)[number];
@@ -49,7 +49,6 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
       ...(name.startsWith('public') && hasLoadBalancers(layout)
         ? { reserved: reservedBorderCidrs(cidr) }
         : {}),
-      ...(name.startsWith('private') && { reserved: reservedMachineCidrs(cidr) }),
     },
   })),
   ...borderAddressSteps(layout),
