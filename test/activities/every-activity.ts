@@ -37,9 +37,11 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
   const isQuery = ([name]: [string, unknown]) =>
     name in queries ||
     [
+      'automation.missing',
       'border.grantAdmin',
       'objects.plan',
       'recovery.keyOpens',
+      'restores.open',
       'schedule.matches',
       'secrets.open',
       'watch.enabled',

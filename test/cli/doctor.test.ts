@@ -234,9 +234,9 @@ test('without roles in the context, the roles of the stack are checked for every
 
 test('doctor reports people who can choose each other’s session name', async (t) => {
   const fixed = { StringLike: { 'sts:RoleSessionName': '${aws:username}' } };
-  for (const [RoleName, Condition, expected] of [
-    ['open', undefined, ['people']],
-    ['fixed', fixed, []],
+  for (const { RoleName, Condition, expected } of [
+    { RoleName: 'open', expected: ['people'] },
+    { RoleName: 'fixed', Condition: fixed, expected: [] },
   ]) {
     const { Version, Statement } = JSON.parse(TRUSTS_ACCOUNT);
     const AssumeRolePolicyDocument = JSON.stringify({ Version, Statement: [{ ...Statement[0], Condition }] });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { format } from 'node:util';
 import { initialLockState, nextLockState } from '../../domain/lock/leases.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
 import { mustMakeWay, urgencyOf } from '../../domain/lock/urgency.ts';
@@ -68,10 +69,13 @@ for (const [type, input, holder, status, minutes, expected] of [
   ['EtcdRestore', {}, 'NodeReplace', {}, 1, true],
   ['EtcdRestore', {}, 'DestroyZone', asks(60), 600, false],
 ])
-  test(`${holder} ${JSON.stringify(status)} makes way for ${type} ${JSON.stringify(input)} after ${minutes} min: ${expected}`, () => {
-    const times = { waitedMs: minutes * 60_000, nowMs: 0 };
-    assert.equal(
-      mustMakeWay({ type: holder, ...status }, { type, ...urgencyOf(type, input) }, times),
-      expected,
-    );
-  });
+  test(
+    format('%s %j makes way for %s %j after %d min: %s', holder, status, type, input, minutes, expected),
+    () => {
+      const times = { waitedMs: minutes * 60_000, nowMs: 0 };
+      assert.equal(
+        mustMakeWay({ type: holder, ...status }, { type, ...urgencyOf(type, input) }, times),
+        expected,
+      );
+    },
+  );

@@ -38,7 +38,7 @@ before(async () => {
     // No name server listens here.
     dns: { resolvers: ['127.0.0.1:1'] },
   };
-  sources = { context } as RequestDependencies;
+  sources = { context, temporal: () => Promise.reject(new Error('no Temporal server')) };
 });
 after(async () => {
   rmSync(folder, { recursive: true });

@@ -26,6 +26,8 @@ export interface BorderRequirements {
  */
 const CHECKS_FENCE_SINCE = '0.2.0';
 
+/** Called in the zone that a rollback would point DNS at. */
+const CHECKING_HEALTH = ['etcd.answers', 'nodes.look', 'discovery.look'];
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 /** Called only once all borders run an image that supports `kubernetes.encryptSecrets`. */
 const ENCRYPTING_SECRETS = ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'];
@@ -71,9 +73,8 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready', 'router.reconnect'],
   },
   // An upgrade lists the old zone's volumes, and checks its health before a rollback. Other calls go to the new zone.
-  UpgradeZone: {
-    optional: ['cluster.made', 'etcd.answers', 'nodes.look', 'discovery.look', 'service.instances'],
-  },
+  UpgradeZone: { optional: ['cluster.made', ...CHECKING_HEALTH, 'service.instances'] },
+  PromoteZone: { optional: CHECKING_HEALTH },
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
   MaintainEtcd: { fenced: true, activities: ['etcd.usage', 'etcd.defragment', 'etcd.disarm'] },

@@ -87,7 +87,7 @@ function outagesOf(machines: readonly ObservedMachine[]): number[] {
   return [...Map.groupBy(machines, ({ machine }) => availabilityZoneIndex(machine))]
     .filter(([, some]) => some.length > 1 && !some.some(isRunning))
     .map(([index]) => index)
-    .toSorted();
+    .toSorted((a, b) => a - b);
 }
 
 /** Replaces the guess with the availability zone that the user names, if any. */

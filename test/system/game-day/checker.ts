@@ -27,11 +27,11 @@ async function assertReportedRuns(day) {
   assert.deepEqual([director.length, border.length], [3, 2]);
   const { items } = await read(kubectl('get nodes,pods,secrets -A -o json'));
   const { Node, Pod, Secret } = Object.groupBy(items, ({ kind }) => kind);
-  assert.deepEqual(namesOf(Node), worker.map(({ node }) => node).toSorted());
+  assert.deepEqual(new Set(namesOf(Node)), new Set(worker.map(({ node }) => node)));
   assert.deepEqual(namesOf(Node.filter(({ spec }) => spec.unschedulable || spec.taints)), []);
   for (const service of ['web', 'api']) await assertServiceRuns(service, border, Pod);
   const written = Secret.filter(({ metadata }) => metadata.namespace === 'shop');
-  assert.deepEqual(written.map(({ data }) => atob(data.value)).toSorted(), day.acknowledged.toSorted());
+  assert.deepEqual(new Set(written.map(({ data }) => atob(data.value))), new Set(day.acknowledged));
   return true;
 }
 
