@@ -90,5 +90,20 @@ decisionTable({ type: 'NodeJoin', world, input: { role: 'director', machine: 'di
     asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
   },
+  {
+    when: 'the old director fails after the new one has a vote, and no question is answered',
+    answers: { 'etcd.health': fails('NotYet'), 'etcd.releases': fails('NotYet', 'no leader') },
+    asks: { 'failure-1': NO_ANSWER, 'failure-2': NO_ANSWER },
+    then: 'GaveUp',
+    message: /would delete director-1, but etcd may need it/,
+    left: [
+      'certificates',
+      'etcd-member-discovery',
+      'etcd-member-kubernetes',
+      'etcd-voter-discovery',
+      'etcd-voter-kubernetes',
+      'instance',
+    ].map((step) => `machines/director-1/${step}`),
+  },
   { when: 'it is aborted while the etcd member catches up', aborted: 'apiserver.ready', then: 'Aborted' },
 ]);

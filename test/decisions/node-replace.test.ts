@@ -42,6 +42,14 @@ decisionTable({ type: 'NodeReplace', world, input }, [
     message: /is not replaced/,
     changes: [],
   },
+  {
+    when: 'the watch would delete a local volume, and gets no answer',
+    input: { actor: 'watch:zone03' },
+    answers: { 'node.look': { stored: ['PersistentVolume pv-1 of shop/data'] } },
+    asks: { 'lost-volumes': NO_ANSWER },
+    then: 'Declined',
+    left: PARTS,
+  },
   { when: 'the slot has another instance', input: { instanceId: 'i-0' }, then: 'Conflict', changes: [] },
   {
     when: 'two sources report the machine as unresponsive',

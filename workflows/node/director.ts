@@ -1,4 +1,6 @@
 /** Health and quorum checks for adding and removing directors. */
+import { TemporalFailure } from '@temporalio/workflow';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
@@ -40,6 +42,29 @@ export async function checkDirectorHealth(
     { what: `the API server of ${name} to be ready`, zone },
   );
   await operation.waitFor['etcd.health']({ members }, { what: 'etcd to pass a write and read check', zone });
+}
+
+/** A new director that already votes may be one of the last with etcd's data, if older ones have failed meanwhile. */
+export async function whyDirectorIsNeeded(
+  { status }: Operation,
+  plan: JoinPlan,
+): Promise<string | undefined> {
+  const voters = plan.steps.filter(({ kind }) => kind === 'etcd-voter').map(({ step }) => step);
+  if (!status.progress().steps.some(({ step, state }) => voters.includes(step) && state === 'done'))
+    return undefined;
+  const options = {
+    ...SHORT_ACTIVITY_OPTIONS,
+    scheduleToCloseTimeout: MINUTE,
+    summary: 'checking that etcd keeps its quorum',
+  };
+  try {
+    for (const { cluster, name, peerUrl } of membersOf(plan))
+      await scheduleReadOnlyActivity['etcd.releases']({ cluster, name, peerUrl }, options, plan.zone);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return `The rollback would delete ${plan.machine.name}, but etcd may need it: ${reasonOf(error)}`;
+  }
 }
 
 const membersAfter = (plan: JoinPlan): number => {

@@ -13,7 +13,7 @@ import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import { addBorderToTraffic, checkRouterHealth } from './border.ts';
-import { checkDirectorHealth, checkEtcdAcceptsMember } from './director.ts';
+import { checkDirectorHealth, checkEtcdAcceptsMember, whyDirectorIsNeeded } from './director.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -45,6 +45,7 @@ export async function joinMachine(
   await waitForApiServer(operation, place.zone);
   await checkEtcdAcceptsMember(operation, plan);
   const { name: machine, role, privateIp } = plan.machine;
+  if (role === 'director') operation.whyNotUndo = () => whyDirectorIsNeeded(operation, plan);
   return joinMachinesWithHealthCheck(
     operation,
     place,
@@ -53,6 +54,7 @@ export async function joinMachine(
       const instanceId = requireOutput(created, instanceStep(machine));
       const answered = await checkWorkerNodeHealth(operation, plan, created);
       if (role === 'director') await checkDirectorHealth(operation, plan);
+      operation.whyNotUndo = undefined;
       if (role === 'border') {
         const border = { ...place, domain: plan.domain, machine };
         await checkRouterHealth(operation, border, instanceId);

@@ -1,5 +1,5 @@
 /** Drains and deletes one machine. Shared by NodeRemove, NodeReplace and UpdateZone. */
-import { TemporalFailure } from '@temporalio/workflow';
+import { patched, TemporalFailure } from '@temporalio/workflow';
 import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
@@ -27,6 +27,7 @@ import { drainNode } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { deleteMachineResources } from './delete-machine.ts';
+import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 
 export interface NodeRemoveResult {
   readonly zone: string;
@@ -164,6 +165,7 @@ async function emptyNode(
   await applyPlan(operation, drainSteps(plan).leave);
   const end = alive ? await drainNode(operation, { ...plan, ...seen }, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
+  await confirmVolumeLoss(operation, plan, seen);
   if (seen.services.length === 0) return undefined;
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
@@ -186,6 +188,24 @@ async function confirmPodLoss(
   });
   if (choice !== 'delete')
     throw createDeclinedFailure(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
+}
+
+/** No user has read the plan of an automatic replacement, and a stopped machine's disk may hold the only copy. */
+async function confirmVolumeLoss(
+  operation: Operation,
+  { machine }: RemovePlan,
+  { stored = [] }: NodeDescription,
+): Promise<void> {
+  const volumes = stored.filter((one) => one.startsWith('PersistentVolume ')).join(', ');
+  if (volumes === '' || !isStartedByZoneWatch(operation.input.actor) || !patched('watch-asks-about-volumes'))
+    return;
+  const choice = await operation.ask({
+    id: 'lost-volumes',
+    text: `The disks of ${machine} hold ${volumes}. Delete what is not on a data volume?`,
+    choices: ['delete', 'abort'],
+    default: 'abort',
+  });
+  if (choice !== 'delete') throw createDeclinedFailure(`Deleting local volumes was declined: ${volumes}`);
 }
 
 /** Number of instances that receive traffic, keyed by service name. */
