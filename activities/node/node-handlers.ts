@@ -84,7 +84,11 @@ export function nodeAdmissionHandler(
       return { id: nodeUid(node) };
     },
 
-    async complete(ref, _plan, { signal }) {
+    async complete(ref, plan, context) {
+      const { signal } = context;
+      // A backup from the middle of a drain brings back a cordon whose operation has ended.
+      if ((await readNode(access, plan.node, signal))?.metadata?.annotations?.[CORDONED_BY_ANNOTATION])
+        await nodeCordonHandler(access, { pollMs }).remove(ref, plan, context);
       await syncHostPortIngressIps(connectKubernetes(access, signal));
       return ref;
     },

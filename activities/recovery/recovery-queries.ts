@@ -5,6 +5,7 @@ import { readManifest } from '../cloud/store/manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
 import {
   findRecoveryDocument,
+  manifestOfRecoverySet,
   revisionsOfRecoverySet,
   servicesOfRecoverySet,
 } from '../../domain/backups/recovery-set.ts';
@@ -19,6 +20,7 @@ import { currentRevisions, revisionsKey, type Revision } from '../../domain/serv
 import type { BackupName } from '../cloud/store/backups.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { readActiveZoneState, readServiceRevisions } from '../cloud/store/services.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 
 interface DrillZone {
   readonly bucket: string;
@@ -74,6 +76,22 @@ export const recoveryQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
           : null;
       }
       return restored;
+    },
+  ),
+
+  /** Names the entries of the zone file's `resources` that were added or changed after the backup. */
+  'recovery.changedResources': asActivity(
+    'compare the resources',
+    async ({ bucket, zone, backup }: BackupName): Promise<string[]> => {
+      const signal = Context.current().cancellationSignal;
+      const now =
+        (await readManifest(s3, { bucket, key: manifestKey(zone) }, signal))?.manifest.facts?.resources ?? [];
+      const set =
+        now.length === 0
+          ? undefined
+          : await readRecoverySet(s3, { bucket, folder: backupFolder(zone, backup) }, signal);
+      const then = set ? (manifestOfRecoverySet(set).facts?.resources ?? []) : now;
+      return now.filter((one) => !then.some((other) => isEqualJson(one, other))).map(({ name }) => name);
     },
   ),
 

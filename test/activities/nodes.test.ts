@@ -12,6 +12,7 @@ import { kubernetesErrorReason, retryAfterMs } from '../../activities/cloud/kube
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { podsByNode, UNROUTED_ANNOTATION } from '../../activities/cloud/kubernetes/pods.ts';
 import {
+  nodeAdmissionHandler,
   nodeCordonHandler,
   nodeHandler,
   nodeLabelsHandler,
@@ -95,6 +96,16 @@ suite('draining a node', () => {
     await cordon.delete(mine);
     assert.equal(await isCordoned(), true);
     await api().core.patchNode({ name: NODE, body: { spec: { unschedulable: null } } });
+  });
+
+  test('admitting a restored node lifts the cordon of an operation that has ended', async () => {
+    await handlerRunner('node-cordon', nodeCordonHandler(access(), SETTINGS)).create({
+      owner: uniqueOwner('cordon'),
+      plan,
+    });
+    const admission = handlerRunner('node-admission', nodeAdmissionHandler(access(), SETTINGS));
+    await admission.create({ owner: uniqueOwner('admission'), plan: { ...plan, labels: {} } });
+    assert.equal((await readNode()).spec.unschedulable, undefined);
   });
 
   test('sets and removes labels idempotently, and the undo restores the previous values', async () => {

@@ -152,3 +152,34 @@ decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
     left: [BACKUP, ...FRESH],
   },
 ]);
+
+const withoutWorkers = Object.assign(world.copy(), { off: WORKERS });
+const RESTORED_WITHOUT_WORKERS = {
+  then: 'done',
+  gone: OLD,
+  left: [BACKUP, ...FRESH],
+  check: async (run) => assert.deepEqual((await run.end()).result.down, ['worker-0']),
+};
+decisionTable({ type: 'EtcdRestore', world: withoutWorkers, input: { backup: 'nightly' } }, [
+  {
+    when: 'every worker node is stopped',
+    answers: { 'pod.answers': fails('NotYet') },
+    ...RESTORED_WITHOUT_WORKERS,
+  },
+]);
+decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
+  {
+    when: 'every worker node hangs, and the user continues without them',
+    answers: { 'nodes.ready': fails('NotYet'), 'pod.answers': fails('NotYet') },
+    asks: { 'failure-1': 'skip' },
+    ...RESTORED_WITHOUT_WORKERS,
+  },
+  {
+    when: 'an add-on was updated after the backup, and says so',
+    answers: { 'recovery.changedResources': ['ingress'] },
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
+    check: async (run) => assert.match((await run.end()).result.problems.join(), /ingress.*--reapply/),
+  },
+]);

@@ -64,6 +64,7 @@ export const defaultResponses: Responses = {
   'zone.controllerTags': nothing,
   'automation.missing': () => [],
   'restores.open': () => false,
+  'recovery.changedResources': () => [],
   'parts.drift': (_, world) => ({ compared: manifestOf(world).made.length, differences: [] }),
 
   'apiserver.ready': ({ address = 'localhost' }) => ({ server: `https://${address}:6443` }),

@@ -60,7 +60,9 @@ async function resumeRouting(
 ) {
   const waitForServices = async (what: string, routed: boolean) => {
     if (services.length > 0)
-      await operation.waitFor['services.projected']({ services, routed }, { what, zone });
+      await operation.skippable('those instances', () =>
+        operation.waitFor['services.projected']({ services, routed }, { what, zone }),
+      );
   };
   await waitForServices('all running instances to register again', false);
   await grantAccess(operation, zone, 'routers', routers);

@@ -54,10 +54,14 @@ export async function verifyRestoredZone(
     { instanceId },
     { what: 'controller-manager and scheduler', zone },
   );
-  const down = await reconcileWorkers(operation, { zone, bucket });
+  const { down, isAnyReady } = await reconcileWorkers(operation, { zone, bucket });
   await catchUpWithRotation(operation, plan);
+  // No worker node can be replaced before the restore has ended.
+  if (!isAnyReady && patched('restore-needs-no-worker')) return { ...found, down };
   const probe = { name: `restore-${hash.slice(0, 8)}` };
-  await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone });
+  await operation.skippable('a test pod', () =>
+    operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone }),
+  );
   await operation.mutate['pod.remove'](probe, 'deleting the test pod', zone);
   return { ...found, down };
 }
@@ -79,7 +83,10 @@ interface Worker {
  *
  * @returns the worker nodes that are stopped or did not become ready
  */
-async function reconcileWorkers(operation: Operation, place: Place): Promise<string[]> {
+async function reconcileWorkers(
+  operation: Operation,
+  place: Place,
+): Promise<{ readonly down: string[]; readonly isAnyReady: boolean }> {
   const { zone } = place;
   const workers = await workersOf(operation, place);
   const known = await operation.read['nodes.list']({}, 'listing the nodes in the restored etcd', zone);
@@ -102,10 +109,12 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<str
     ({ instanceId }) => !gone.includes(instanceId) && !stopped.includes(instanceId),
   );
   const unknown = running.filter(({ instanceId }) => !known.includes(instanceId));
-  const ready = await register(operation, zone, running, unknown);
+  const ready =
+    (await operation.skippable('the worker nodes', () => register(operation, zone, running, unknown))) ?? [];
   await admit(operation, place, patched('restore-admits-all') ? ready : unknown);
   if (unknown.length > 0 && patched('restore-places-services')) await placeServices(operation, place);
-  return workers.filter((worker) => !ready.includes(worker)).map(({ machine }) => machine);
+  const down = workers.filter((worker) => !ready.includes(worker)).map(({ machine }) => machine);
+  return { down, isAnyReady: ready.length > 0 };
 }
 
 /** A node that joined since the backup registers without the labels that let the pods of services run on it. */

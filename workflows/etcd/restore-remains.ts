@@ -30,30 +30,66 @@ async function failureOf(work: Promise<unknown>): Promise<string | undefined> {
   }
 }
 
+type Report = (key: keyof Remains, text: string) => void;
+
+/** The restore itself is complete by now, so an abort only cuts this part short. */
 export async function settleRemains<T extends Remains>(
   operation: Operation,
-  { zone, recovery }: RestorePlan,
+  plan: RestorePlan,
   bucket: string,
   restored: T,
 ): Promise<T> {
   if (!patched('restore-names-remains')) return restored;
   let result = restored;
-  const add = (key: keyof Remains, text: string): void => {
+  const report: Report = (key, text) => {
     result = { ...result, [key]: [...(result[key] ?? []), truncateMiddle(text, 1_000)] };
   };
+  try {
+    await addOptionalMachines(operation, plan, bucket, report);
+    await reportRevertedResources(operation, plan, bucket, report);
+    const unserved = await whyNotServing(operation, plan.zone, bucket);
+    if (unserved) report('problems', unserved);
+    for (const machine of await hungWorkers(operation, plan.zone, bucket, result.down))
+      report('down', machine);
+  } catch (error) {
+    if (!isCancellation(error)) throw error;
+    report('problems', `an abort skipped the last checks; run "zonewright zone health ${plan.zone}"`);
+  }
+  return result;
+}
+
+async function addOptionalMachines(
+  operation: Operation,
+  { zone, recovery }: RestorePlan,
+  bucket: string,
+  report: Report,
+): Promise<void> {
   for (const { machine, instanceId } of recovery?.optional ?? []) {
     const [id, place] = [`restore-${machine}-${zone}`, { zone, bucket, machine }];
     const child: ChildOperation = machine.startsWith('director-')
       ? { type: 'NodeJoin', id, what: `join ${machine}`, input: { ...place, role: 'director' } }
       : { type: 'NodeReplace', id, what: `replace ${machine}`, input: { ...place, instanceId } };
     const failure = await failureOf(runChildOperationOnce(operation, child));
-    add(failure ? 'down' : child.type === 'NodeJoin' ? 'joined' : 'borders', machine);
-    if (failure) add('problems', `cannot ${child.what}: ${failure}`);
+    report(failure ? 'down' : child.type === 'NodeJoin' ? 'joined' : 'borders', machine);
+    if (failure) report('problems', `cannot ${child.what}: ${failure}`);
   }
-  const unserved = await whyNotServing(operation, zone, bucket);
-  if (unserved) add('problems', unserved);
-  for (const machine of await hungWorkers(operation, zone, bucket, result.down)) add('down', machine);
-  return result;
+}
+
+async function reportRevertedResources(
+  operation: Operation,
+  { zone, backup }: RestorePlan,
+  bucket: string,
+  report: Report,
+): Promise<void> {
+  const changed = await operation.read['recovery.changedResources'](
+    { bucket, zone, backup },
+    'comparing the resources',
+  );
+  if (changed.length > 0)
+    report(
+      'problems',
+      `these resources of the zone file are as in the backup: ${changed.join(', ')}; "zonewright zone update FILE --reapply ${changed.join(' ')}" applies them again`,
+    );
 }
 
 const then = 'the restore ends with a warning';
