@@ -122,6 +122,37 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
   { when: 'an abort arrives after the commit point', aborted: 'service.settle', then: 'done', ...rolled },
 ]);
 
+const [g1] = world.of('service-generation', 'web');
+const look = (ofOld, ofNew) => {
+  const { generation, version, first, count } = g1;
+  const old = { generation, version, first, count, announced: ofOld, up: ofOld };
+  const next = { generation: 2, version: 'next', first: 4, count, announced: ofNew, up: ofNew };
+  return { generations: ofNew === undefined ? [old] : [old, next] };
+};
+const repairing = (ofOld, ofNew) => ({
+  answers: { 'service.look': inSequence(look(0), look(0), look(ofOld, ofNew)) },
+  aborted: 'service.watch',
+});
+
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec } }, [
+  {
+    when: 'the repair of a broken service is aborted, and only the new instances work',
+    ...repairing(0, 3),
+    asks: { 'failure-1': NO_ANSWER },
+    then: 'Aborted',
+    message: /would stop web@4…6, but no old instance of web is healthy/,
+    left: ['services/web/g2', 'services/web/traffic'],
+  },
+  {
+    when: 'the repair of a broken service is aborted, and the user insists',
+    ...repairing(0, 3),
+    asks: { 'failure-1': 'continue' },
+    then: 'Aborted',
+  },
+  { when: 'a repair is aborted after the old instances recovered', ...repairing(1, 3), then: 'Aborted' },
+  { when: 'a repair is aborted that does not work either', ...repairing(0, 0), then: 'Aborted' },
+]);
+
 const [before] = Object.values(servicesOf({ web: 'web:1' }));
 const scaled = (num_instances: number) => ({ spec: { ...before!, num_instances } });
 

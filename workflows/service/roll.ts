@@ -1,10 +1,15 @@
 /** Rolls a service and commits the result. `rolling-service-update.ts` lists the steps. */
+import { TemporalFailure } from '@temporalio/workflow';
+import { MINUTE } from '../../domain/durations.ts';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { registeredCount } from './instances.ts';
 import type { ServicesRecorder } from './record.ts';
 import { serviceWaitOptions } from './waits.ts';
 import { GuardedRoll } from './guarded-roll.ts';
@@ -29,12 +34,16 @@ export async function rollService(
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
   const { service, next, old } = plan;
+  // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
+  if (old.length > 0 && registeredCount(found.generations) === 0)
+    operation.whyNotUndo = () => whyNewInstancesAreNeeded(plan);
   const guarded = splitsTraffic(found) ? new GuardedRoll(operation, plan, found) : undefined;
   const cut = await operation.withFailurePolicy(
     plan.onFailure,
     () => guarded?.run(recorder) ?? rollWithoutSplit(operation, plan, found, recorder),
   );
   await commit(operation, plan, recorder, guarded?.standby ?? []);
+  operation.whyNotUndo = undefined;
   return {
     service,
     version: next.version,
@@ -42,6 +51,26 @@ export async function rollService(
     instances: formatServiceInstanceRange(service, next),
     stopped: old.map((one) => formatServiceInstanceRange(service, one)).join(', '),
   };
+}
+
+/** A roll that repairs a broken service has nothing to return to. */
+async function whyNewInstancesAreNeeded({ zone, service, next }: RollPlan): Promise<string | undefined> {
+  const options = {
+    ...SHORT_ACTIVITY_OPTIONS,
+    scheduleToCloseTimeout: MINUTE,
+    summary: `describing ${service}`,
+  };
+  const lost = `The rollback would stop ${formatServiceInstanceRange(service, next)}`;
+  try {
+    const { generations } = await scheduleReadOnlyActivity['service.look']({ service }, options, zone);
+    const working = generations.filter(({ announced }) => announced > 0);
+    return working.length > 0 && working.every(({ generation }) => generation === next.generation)
+      ? `${lost}, but no old instance of ${service} is healthy`
+      : undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return `${lost}, but the health of the old instances is unknown`;
+  }
 }
 
 /** Commits a roll: stops the instances on standby, deletes the old generations and records the new one. */
