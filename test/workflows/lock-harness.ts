@@ -1,4 +1,5 @@
 /** Runs the zone lock manager with a real Temporal server, a zone store, and operations that the test releases. */
+import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import type { Client, WorkflowHandle, WorkflowHandleWithFirstExecutionRunId } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
@@ -6,8 +7,13 @@ import { Worker } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
+import { guardMutationsWithZoneLock } from '../../activities/runtime/wrappers.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { createFencingTokenReader, createZoneLockCheck } from '../../activities/cloud/fences.ts';
+import {
+  createFencingTokenReader,
+  createZoneLockCheck,
+  createZoneLockCheckCache,
+} from '../../activities/cloud/fences.ts';
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
@@ -105,7 +111,10 @@ export class LockHarness {
       Worker.create({
         ...common,
         taskQueue: TASK_QUEUES.aws,
-        activities: { 'record.write': storeMutations({ s3 }, settings)['record.write'] },
+        activities: guardMutationsWithZoneLock(
+          storeMutations({ s3 }, settings),
+          createZoneLockCheckCache(createFencingTokenReader(s3, this.#bucket)),
+        ),
       }),
     ]);
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));
@@ -130,6 +139,12 @@ export class LockHarness {
     await this.#running;
     if (this.#ownsStore) await this.#cloud.stop();
     await this.#env.teardown();
+  }
+
+  /** The keys of the operations' records. */
+  async records() {
+    const list = new ListObjectsV2Command({ Bucket: this.#bucket, Prefix: 'operations/' });
+    return (await this.#cloud.clients.s3.send(list)).Contents.map(({ Key }) => Key);
   }
 
   get client(): Client {

@@ -64,6 +64,7 @@ suite('the zone lock manager', () => {
     await runUrgently('stuck', 'EtcdRestore');
     stage.release(stuck);
     assert.match(await failureOf(stuck), /has lost its lock on zone "stuck"/);
+    assert.match((await stage.records()).join(), /stuck-holder/);
   });
 
   test('continues as new on its own and keeps its queue', async () => {
