@@ -142,7 +142,7 @@ async function runStages(
         const { failed } = await runFiles([file], {
           ...common,
           concurrency: 1,
-          limitMs: (isExhaustive ? 480 : 40) * MINUTE,
+          limitMs: (isExhaustive ? 480 : Math.max(40, 2 * minutesOf(file))) * MINUTE,
           onTest: file.gateMinutes === undefined ? undefined : print,
         });
         // A failed file may leave a broken zone behind, which would fail the following files too.
