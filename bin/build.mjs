@@ -15,6 +15,7 @@ const CODE_FOLDERS = [
   'connections',
   'domain',
   'machine',
+  'planning',
   'sandbox',
   'toolchain',
   'workers',

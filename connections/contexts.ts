@@ -14,7 +14,7 @@ import {
   sandboxContextFile,
   sandboxHomeFromEnv,
 } from '../domain/context.ts';
-import { contextDeprecationNotes, withHttpUiUrl } from '../domain/deprecated-keys.ts';
+import { contextDeprecationNotes, withHttpUiUrl } from '../domain/compat/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { accessUsersSchema } from './access.ts';
 import { approvalPolicySchema } from './approvals/policy.ts';
 import { approvalPolicyIssues } from './approvals/policy-issues.ts';
-import { deprecatedTemporalKeys } from './deprecated-keys.ts';
+import { deprecatedTemporalKeys } from './compat/deprecated-keys.ts';
 import { REGION_PATTERN } from './aws/partitions.ts';
 import { ALL_WORKER_ROLES } from './aws/worker-roles.ts';
 import { payloadEncryptionSchema, requireZoneProxyForEncryption } from './payload-encryption.ts';
@@ -292,7 +292,7 @@ const contextFields = z.strictObject({
   }),
   prices: z.string().min(1, 'path of a price list').exactOptional().meta({
     description:
-      'The price list file for the cost estimates in plans. Default: the built-in clients/prices.yaml.',
+      'The price list file for the cost estimates in plans. Default: the built-in planning/account/prices.yaml.',
   }),
   dns: z
     .strictObject({

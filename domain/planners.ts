@@ -13,7 +13,7 @@ import type { RecoverySource, RecoverySourceName } from './recovery/source.ts';
 import { summarizeApplyPlan, planApply } from './services/plan/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow } from './services/plan/change.ts';
 import { assertServicesAllowSettings } from './services/plan/needed-settings.ts';
-import { computePlanMatchingApproval } from './services/spec/deprecated.ts';
+import { computePlanMatchingApproval } from './compat/deprecated-services.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { generateSchema, getProgramFromFiles } from 'typescript-json-schema';
 import { z } from 'zod';
-import type { OperationResult } from '../clients/requests/request.ts';
+import type { OperationResult } from '../planning/request.ts';
 import type { OperationType } from '../domain/operations.ts';
 import { shortInputs } from '../domain/operations/short-inputs.ts';
 

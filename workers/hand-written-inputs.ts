@@ -7,13 +7,13 @@ import type { Client } from '@temporalio/client';
 import type { WorkerAwsClients } from '../activities/cloud/aws/clients.ts';
 import { fromCloudError } from '../activities/cloud/aws/errors.ts';
 import { asActivity } from '../activities/runtime/failures.ts';
-import type { RequestDependencies } from '../clients/requests/sources.ts';
+import type { RequestDependencies } from '../planning/sources.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
 import { ZonewrightError } from '../domain/errors.ts';
 import type { HandWrittenInputActivities } from '../domain/operations/hand-written-inputs.ts';
 
-type Requests = typeof import('../clients/requests/complete-input.ts');
+type Requests = typeof import('../planning/complete-input.ts');
 
 export function handWrittenInputActivities(
   context: ZonewrightContext,
@@ -30,8 +30,8 @@ export function handWrittenInputActivities(
     asActivity(action, async (input: I) => {
       const { log, info } = Context.current();
       const progress = (line: string): void => log.info(line);
-      const requests = await import('../clients/requests/complete-input.ts');
-      const { toolResolver } = await import('../clients/recipes/tools.ts');
+      const requests = await import('../planning/complete-input.ts');
+      const { toolResolver } = await import('../planning/recipes/tools.ts');
       const sources = {
         context: { ...context, aws },
         temporal: async () => temporal,

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
-import { withImpliedLockManagerQueue } from './deprecated-hosts.ts';
+import { withImpliedLockManagerQueue } from './compat/deprecated-hosts.ts';
 import { WORKER_TASK_QUEUE_KINDS, runWorkers, type WorkerTaskQueueKind } from './host.ts';
 
 const isHost = (name: string): name is WorkerTaskQueueKind =>

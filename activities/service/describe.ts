@@ -2,7 +2,7 @@ import type { V1Service } from '@kubernetes/client-node';
 import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
+import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
 import {
   borderVersionDependentAttributes,
   needsCurrentRouters,

@@ -19,10 +19,10 @@ import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { OPERATIONS_FOLDER } from '../../domain/store/operation-text.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { describeInstances } from '../instances.ts';
+import { describeInstances } from '../../planning/account/instances.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
-import { findZone } from '../zones/find-zone.ts';
-import { listZoneMachines } from '../zones/machines.ts';
+import { findZone } from '../../planning/zones/find-zone.ts';
+import { listZoneMachines } from '../../planning/zones/machines.ts';
 
 export const BOOT_LOG_POLL_MS = 2_000;
 

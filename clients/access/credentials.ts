@@ -18,7 +18,7 @@ import {
 } from '../../domain/access.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { printable } from '../../domain/text/printable.ts';
-import { runQueryWorkflow } from '../zones/inspect.ts';
+import { runQueryWorkflow } from '../../planning/zones/inspect.ts';
 
 export interface ZoneCredentials extends UserAccessCertificates {
   /** The user's private key in PEM format. */

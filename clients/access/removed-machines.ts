@@ -3,7 +3,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findOperationRecord } from '../operations/records.ts';
-import { findMachine, listZoneMachines } from '../zones/machines.ts';
+import { findMachine, listZoneMachines } from '../../planning/zones/machines.ts';
 
 /**
  * Resolves the instance id of a removed machine, given as an instance id or a machine name (the most recent removal).

@@ -7,13 +7,13 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { findZone } from '../zones/find-zone.ts';
+import { findZone } from '../../planning/zones/find-zone.ts';
 import {
   findMachine,
   listZoneMachines,
   describeMachineStates,
   type MachineState,
-} from '../zones/machines.ts';
+} from '../../planning/zones/machines.ts';
 import { requestZoneCredentials, type ZoneCredentials } from './credentials.ts';
 import { requireSsh } from './programs.ts';
 

@@ -7,7 +7,7 @@ import { CliCommand } from './shared/command.ts';
 import { addContextCommands } from './setup/context.ts';
 import { addCodecCommands } from './servers/codec.ts';
 import { addDashboardCommand } from './servers/dashboard.ts';
-import { addDeprecatedSpellings } from './deprecated.ts';
+import { addDeprecatedSpellings } from './compat/deprecated-commands.ts';
 import { addDoctorCommand } from './setup/doctor.ts';
 import { addEtcdCommands } from './etcd/commands.ts';
 import { addHelpCommand } from './shell/help.ts';

@@ -7,12 +7,16 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { awsErrorRemedy } from '../../domain/failures/remedies.ts';
-import { accountMismatchIssues, getCallerIdentity, type AwsCallerIdentity } from '../account.ts';
-import { listAvailabilityZones } from '../offers.ts';
-import { validateZoneFile } from '../zones/prepare.ts';
-import { zoneStoreIssues } from '../zone-store.ts';
-import { dnsDelegationIssues } from '../delegation.ts';
-import { readZoneSpec } from '../zones/read-spec.ts';
+import {
+  accountMismatchIssues,
+  getCallerIdentity,
+  type AwsCallerIdentity,
+} from '../../planning/account/account.ts';
+import { listAvailabilityZones } from '../../planning/account/offers.ts';
+import { validateZoneFile } from '../../planning/zones/prepare.ts';
+import { zoneStoreIssues } from '../../planning/account/zone-store.ts';
+import { dnsDelegationIssues } from '../../planning/account/delegation.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import {
   findMissingTemporalWorkerPermissions,
   temporalWorkerPrincipalArns,
@@ -22,9 +26,9 @@ import { findPayloadKeyIssues, findWorkersWithOtherKeys, findZonesWithoutProxy }
 import { findReplicaIssues, findSealingKeyIssues } from './replica.ts';
 import { isAccessDenied, isThrottled, type SkippedCheckReporter } from './skipping.ts';
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
-import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
+import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../../planning/account/quotas.ts';
 import { temporalNamespaceIssues } from '../setup/temporal.ts';
-import { temporalTlsIssues } from '../temporal-identity.ts';
+import { temporalTlsIssues } from '../../planning/account/temporal-identity.ts';
 import { findChosenSessionNames, sharedRolesOf } from './people.ts';
 
 export interface DoctorIssue extends InputIssue {

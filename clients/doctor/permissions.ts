@@ -13,7 +13,7 @@ import {
   type PolicyAccountContext,
   type PolicyStatement,
 } from '../../domain/iam/worker-policies.ts';
-import { getCallerIdentity, type AwsCallerIdentity } from '../account.ts';
+import { getCallerIdentity, type AwsCallerIdentity } from '../../planning/account/account.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 
 export interface DoctorContext {

@@ -9,9 +9,9 @@ import type { ReplicaSettings } from '../../domain/context.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { replicaBucketIssues } from '../../domain/backups/replica.ts';
 import { LOST_KEY_REMEDY, SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
-import { getCallerIdentity } from '../account.ts';
-import { hasSealedData, keyProblemOf, tryKey } from '../secrets/sealing.ts';
-import { orUnset } from '../zone-store.ts';
+import { getCallerIdentity } from '../../planning/account/account.ts';
+import { hasSealedData, keyProblemOf, tryKey } from '../../planning/secrets/sealing.ts';
+import { orUnset } from '../../planning/account/zone-store.ts';
 import type { DoctorContext } from './permissions.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
 

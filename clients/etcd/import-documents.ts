@@ -16,8 +16,8 @@ import {
 import { tagsToMetadata } from '../../domain/resources/resource.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
-import { keyProblemOf } from '../secrets/sealing.ts';
-import { encryptWithKms } from '../secrets/store.ts';
+import { keyProblemOf } from '../../planning/secrets/sealing.ts';
+import { encryptWithKms } from '../../planning/secrets/store.ts';
 import { requireReplica } from './replica.ts';
 import { refusal, type Import } from './import-job.ts';
 

@@ -10,7 +10,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { isProven } from '../../domain/etcd/catalogue.ts';
 import { replicaKeys } from '../../domain/backups/replica.ts';
-import { listBackups } from './backups.ts';
+import { listBackups } from '../../planning/etcd/backups.ts';
 import { openVersion, requireReplica } from './replica.ts';
 import { assertChecksum, refusal, type Import } from './import-job.ts';
 

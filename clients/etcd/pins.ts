@@ -9,7 +9,7 @@ import {
   updateZoneBackupRetention,
   chooseBackup,
   readZoneBackupRetention,
-} from './backups.ts';
+} from '../../planning/etcd/backups.ts';
 
 export interface PinnedBackup {
   readonly zone: string;

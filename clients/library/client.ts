@@ -5,7 +5,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import { currentUserIdentity } from '../operations/actor.ts';
-import { listOperations } from '../operations/operations.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 import type { ConnectOptions, ListedOperation, ListFilter, Zonewright } from './api.ts';
 import { asLibraryCall, LibraryConnection } from './connection.ts';
 import { callbackSchema, publicOperation } from './operation.ts';

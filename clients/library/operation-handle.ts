@@ -10,7 +10,7 @@ import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity } from '../../domain/text/actors.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { controlOperation, type ControlRequest, type OperationControl } from '../operations/controls.ts';
-import { describeWorkflow, UnknownOperation } from '../operations/describe.ts';
+import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe.ts';
 import { explainOperation, type OperationStatusWithSource } from '../operations/explain.ts';
 import type { FollowOutcome } from '../terminal/conclude.ts';
 import { followRun, type FollowRunOptions, type OperationRun } from './follow.ts';

@@ -5,12 +5,12 @@ import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { ShortInput } from '../../domain/operations/short-inputs.ts';
-import { toolResolver } from '../recipes/tools.ts';
-import { findRunningRoll } from '../requests/concurrent-roll.ts';
-import { durationMs, planOperation } from '../requests/plan-operation.ts';
-import type { OperationRequest } from '../requests/request.ts';
-import type { RequestDependencies } from '../requests/sources.ts';
-import type { Requester } from '../requests/start-options.ts';
+import { toolResolver } from '../../planning/recipes/tools.ts';
+import { findRunningRoll } from '../../planning/services/concurrent-roll.ts';
+import { durationMs, planOperation } from '../../planning/plan-operation.ts';
+import type { OperationRequest } from '../../planning/request.ts';
+import type { RequestDependencies } from '../../planning/sources.ts';
+import type { Requester } from '../operations/start-options.ts';
 import type {
   Operation,
   OperationInputs,

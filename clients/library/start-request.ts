@@ -1,9 +1,9 @@
 /** Starts a prepared request. The CLI, the Slack bot and the package's `Plan` all start operations here. */
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
-import { describeWorkflow, UnknownOperation } from '../operations/describe.ts';
-import type { StartableRequest } from '../requests/request.ts';
-import type { Requester } from '../requests/start-options.ts';
+import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe.ts';
+import type { StartableRequest } from '../../planning/request.ts';
+import type { Requester } from '../operations/start-options.ts';
 import { OperationHandle } from './operation-handle.ts';
 
 /**

@@ -4,8 +4,8 @@ import { withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { listBackups } from '../etcd/backups.ts';
-import { listZoneManifests } from '../zones/manifests.ts';
+import { listBackups } from '../../planning/etcd/backups.ts';
+import { listZoneManifests } from '../../planning/zones/manifests.ts';
 
 /** How long to cache the metrics. Backups are typically hourly, and a refresh reads every retained backup's record. */
 const REFRESH_MS = 5 * 60_000;

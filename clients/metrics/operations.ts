@@ -3,7 +3,7 @@ import type { Client } from '@temporalio/client';
 import { Counter, Gauge, Registry } from 'prom-client';
 import { operations } from '../../domain/operations.ts';
 import { OUTCOMES } from '../../domain/operations/states.ts';
-import { listOperations, type OperationSummary } from '../operations/operations.ts';
+import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 
 /** The longest expected delay before an ended operation appears in Temporal's workflow list. */
 const LATE_MS = 5 * 60_000;

@@ -5,8 +5,8 @@ import {
   scrapeTargets,
   type PrometheusTargetGroup,
 } from '../../domain/services/state/metrics-targets.ts';
-import { readZoneState } from '../services/zone-state.ts';
-import { queryServiceDiscoveryState } from '../zones/inspect.ts';
+import { readZoneState } from '../../planning/services/zone-state.ts';
+import { queryServiceDiscoveryState } from '../../planning/zones/inspect.ts';
 
 /**
  * Lists the current Prometheus scrape targets of a zone's services.

@@ -1,7 +1,7 @@
 /** The notification events, and the JSON payload that receivers get. */
 import type { OperationQuestion } from '../../domain/explain.ts';
-import type { OperationSummary } from '../operations/operations.ts';
-import type { OperationFailure } from '../operations/outcome.ts';
+import type { OperationSummary } from '../../planning/runs/operations.ts';
+import type { OperationFailure } from '../../planning/runs/outcome.ts';
 import type { RequiredTaskQueue } from '../operations/queues.ts';
 
 export const NOTIFICATION_EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as const;

@@ -9,10 +9,10 @@ import { truncate } from '../../domain/text/truncate.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { listOperations, type OperationSummary } from '../operations/operations.ts';
-import { waitForOperationEnd } from '../operations/outcome.ts';
+import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
+import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { checkTaskQueues, type QueueStatus } from '../operations/queues.ts';
-import { listZoneManifests } from '../zones/manifests.ts';
+import { listZoneManifests } from '../../planning/zones/manifests.ts';
 import type { NotificationEvent, Notification } from './notification.ts';
 import {
   pruneOutbox,

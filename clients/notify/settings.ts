@@ -5,7 +5,7 @@ import { operations } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { readSecretFromEnv, type ProcessEnvironment } from '../secret.ts';
-import { readYamlFile } from '../yaml-file.ts';
+import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { NOTIFICATION_EVENTS } from './notification.ts';
 
 const time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time of day, e.g. "22:00"');

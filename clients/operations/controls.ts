@@ -17,7 +17,7 @@ import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { firstRunIdOf } from '../../domain/operations/operation-id.ts';
 import { withRedactedReason } from '../../domain/text/actors.ts';
 import { currentUserIdentity } from './actor.ts';
-import { describeWorkflow } from './describe.ts';
+import { describeWorkflow } from '../../planning/runs/describe.ts';
 
 export type OperationControl = 'pause' | 'resume' | 'abort' | 'decide';
 

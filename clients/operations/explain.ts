@@ -6,8 +6,8 @@ import { failureConverter } from '../../connections/payloads/failure-converter.t
 import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { describeWorkflow } from './describe.ts';
-import { waitForOperationEnd, type OperationFailure } from './outcome.ts';
+import { describeWorkflow } from '../../planning/runs/describe.ts';
+import { waitForOperationEnd, type OperationFailure } from '../../planning/runs/outcome.ts';
 import { isRetryCausedByError } from './retries.ts';
 
 /** If a query takes longer than this, assume that no worker is available. */

@@ -4,8 +4,12 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
 import { warnUnreadableDocument } from '../unreadable.ts';
-import { UnknownOperation } from './describe.ts';
-import { listOperations, type OperationFilter, type OperationSummary } from './operations.ts';
+import { UnknownOperation } from '../../planning/runs/describe.ts';
+import {
+  listOperations,
+  type OperationFilter,
+  type OperationSummary,
+} from '../../planning/runs/operations.ts';
 import {
   findOperationRecord,
   readOperationRecords,

@@ -6,8 +6,8 @@ import { DAY, MINUTE } from '../../domain/durations.ts';
 import type { AnsweredQuestion, Explanation, StepView } from '../../domain/explain.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
-import { parseOperationName } from './describe.ts';
-import type { OperationSummary } from './operations.ts';
+import { parseOperationName } from '../../planning/runs/describe.ts';
+import type { OperationSummary } from '../../planning/runs/operations.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
 import {
   OPERATION_INDEX_FOLDER,

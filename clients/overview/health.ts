@@ -1,7 +1,7 @@
 /** Derives a zone's health from the state of its machines, cluster, services and certificates. */
 import type { ClusterState } from '../../domain/cluster.ts';
 import { expiryProblems, type ZoneCertificates } from '../../domain/pki/expiry.ts';
-import type { MachineView } from '../zones/machines.ts';
+import type { MachineView } from '../../planning/zones/machines.ts';
 import type { ZoneService } from './services.ts';
 
 export type ZoneHealth = 'healthy' | 'unhealthy' | 'unknown';

@@ -11,23 +11,23 @@ import { COMPONENT_VERSIONS } from '../../domain/zone/spec/versions.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';
-import { listZoneBackups, readZoneBackupRetention } from '../etcd/backups.ts';
-import { listOperations, type OperationSummary } from '../operations/operations.ts';
+import { listZoneBackups, readZoneBackupRetention } from '../../planning/etcd/backups.ts';
+import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
-import { readEnvironmentRecord } from '../zones/environment.ts';
-import { readZoneStateForManifest } from '../services/zone-state.ts';
+import { readEnvironmentRecord } from '../../planning/zones/environment.ts';
+import { readZoneStateForManifest } from '../../planning/services/zone-state.ts';
 import { diagnoseZone, type ZoneDiagnosis } from './health.ts';
-import { queryClusterState } from '../zones/inspect.ts';
+import { queryClusterState } from '../../planning/zones/inspect.ts';
 import {
   listZoneMachines,
   describeMachineStates,
   withUnknownMachineState,
   withKubernetesNodeStatus,
   type MachineView,
-} from '../zones/machines.ts';
-import { findMachineReleaseVersions } from '../zones/releases.ts';
+} from '../../planning/zones/machines.ts';
+import { findMachineReleaseVersions } from '../../planning/zones/releases.ts';
 import { summarizeServices, type ZoneService } from './services.ts';
-import { readZoneWatchStatus } from '../zones/watch.ts';
+import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
 import { BestEffortReader, type UnavailableSource } from './partial-reader.ts';
 

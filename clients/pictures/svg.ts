@@ -1,6 +1,6 @@
 /** SVG primitives. Each drawing has its own background, so it is readable on both dark and light pages. */
 import { printableLines } from '../../domain/text/printable.ts';
-import { toSingleLineCell, displayWidth, cutToColumns } from '../terminal/columns.ts';
+import { toSingleLineCell, displayWidth, cutToColumns } from '../../planning/text/columns.ts';
 
 export const TEXT_COLOR = '#1f2933';
 export const MUTED_COLOR = '#52606d';

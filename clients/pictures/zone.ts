@@ -11,7 +11,7 @@ import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { chooseNatGatewayAzLetter, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
-import type { MachineView } from '../zones/machines.ts';
+import type { MachineView } from '../../planning/zones/machines.ts';
 import {
   drawCard,
   stackCards,

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { catalogEntries, type CatalogEntry } from '../../domain/pki-catalog/entries.ts';
 import type { KnownNode } from '../../domain/pki-catalog/hosts.ts';
-import { catalogsIn, nodesInDocuments, readSiteDocuments } from '../services/read-catalogs.ts';
+import { catalogsIn, nodesInDocuments, readSiteDocuments } from '../../planning/services/read-catalogs.ts';
 import {
   deckhandFile,
   deckhandPath,

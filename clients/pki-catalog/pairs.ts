@@ -6,7 +6,7 @@ import { stringify } from 'yaml';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { CatalogEntry } from '../../domain/pki-catalog/entries.ts';
-import type { SiteDocument } from '../services/read-catalogs.ts';
+import type { SiteDocument } from '../../planning/services/read-catalogs.ts';
 
 /** `public` is a certificate, or the public key of a key pair. */
 export interface Pair<T = string> {

@@ -1,8 +1,8 @@
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { KnownNode } from '../../domain/pki-catalog/hosts.ts';
-import { findActiveZone } from '../zones/find-zone.ts';
-import { describeMachineStates, listZoneMachines } from '../zones/machines.ts';
+import { findActiveZone } from '../../planning/zones/find-zone.ts';
+import { describeMachineStates, listZoneMachines } from '../../planning/zones/machines.ts';
 
 /** The machines of a zone, with the names and addresses by which a catalog can refer to them. */
 export async function nodesOfZone(zone: string): Promise<KnownNode[]> {

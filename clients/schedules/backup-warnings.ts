@@ -4,7 +4,7 @@ import { backupWarnings } from '../../domain/backups/freshness.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { listZoneBackups } from '../etcd/backups.ts';
+import { listZoneBackups } from '../../planning/etcd/backups.ts';
 import { findMissingAutomation } from '../../domain/missing-automation.ts';
 
 /** The warnings of `zone health` about backups and the watch. Never rejects, because the rest of the report is useful without them. */

@@ -2,7 +2,7 @@ import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
 import { currentUserIdentity } from '../operations/actor.ts';
-import { describeSchedule } from '../operations/read-schedules.ts';
+import { describeSchedule } from '../../planning/runs/read-schedules.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 
 /**

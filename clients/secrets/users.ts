@@ -4,8 +4,8 @@ import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-s
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
-import { readZoneStates } from '../services/zone-state.ts';
-import { listSecretNames } from './store.ts';
+import { readZoneStates } from '../../planning/services/zone-state.ts';
+import { listSecretNames } from '../../planning/secrets/store.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
 
 /** Maps each secret to the services and routers of active zones that use it, e.g. `web of zone03`. */

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@temporalio/client';
 import { areCredentialsBad, withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { getCallerIdentity } from '../account.ts';
+import { getCallerIdentity } from '../../planning/account/account.ts';
 import type { ProcessStatus } from './supervised-process.ts';
 
 const TIMEOUT_MS = 3_000;

@@ -16,9 +16,9 @@ import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
-import { getCallerIdentity } from '../account.ts';
-import { findHostedZoneId } from '../delegation.ts';
-import { hasSealedData } from '../secrets/sealing.ts';
+import { getCallerIdentity } from '../../planning/account/account.ts';
+import { findHostedZoneId } from '../../planning/account/delegation.ts';
+import { hasSealedData } from '../../planning/secrets/sealing.ts';
 import { createChangeSet, waitForStableStack, type ChangeSet } from './change-set.ts';
 
 export interface AccountSetup {

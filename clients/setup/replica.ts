@@ -7,7 +7,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { RetainedResource } from '../../domain/iam/account-stack.ts';
 import { replicaStackName, replicaStackTemplate } from '../../domain/iam/replica-stack.ts';
-import { getCallerIdentity } from '../account.ts';
+import { getCallerIdentity } from '../../planning/account/account.ts';
 import { requireReplica } from '../etcd/replica.ts';
 import { bucketStatus, exists, stackResourceIds, type AccountSetup } from './account.ts';
 import { waitForStableStack } from './change-set.ts';

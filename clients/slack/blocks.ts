@@ -9,7 +9,7 @@ import {
   type OperationWait,
 } from '../../domain/explain.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
-import type { OperationSummary } from '../operations/operations.ts';
+import type { OperationSummary } from '../../planning/runs/operations.ts';
 import { isRetryCausedByError } from '../operations/retries.ts';
 import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';

@@ -4,15 +4,15 @@ import type { Client } from '@temporalio/client';
 import pMap from 'p-map';
 import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
-import { UnknownOperation } from '../operations/describe.ts';
+import { UnknownOperation } from '../../planning/runs/describe.ts';
 import {
   explainEndedOperation,
   operationStatusFromMemo,
   pollOperation,
   type OperationSnapshot,
 } from '../operations/explain.ts';
-import { listOperations, type OperationSummary } from '../operations/operations.ts';
-import { waitForOperationEnd } from '../operations/outcome.ts';
+import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
+import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { renderOperationMessage } from './blocks.ts';
 import { slackRetryAfterSeconds, type SlackChannel } from './channel.ts';
 import { readPostedMessages, readPostedReplyDedupKeys, type PostedMessage } from './posted-messages.ts';

@@ -1,8 +1,8 @@
 /** Lists, explains and controls operations for Slack users, independently of the transport. */
 import type { TemporalSession } from '../../connections/session.ts';
 import { OperationHandle } from '../library/operation-handle.ts';
-import { describeOperation, listOperations } from '../operations/operations.ts';
-import { UnknownOperation } from '../operations/describe.ts';
+import { describeOperation, listOperations } from '../../planning/runs/operations.ts';
+import { UnknownOperation } from '../../planning/runs/describe.ts';
 import { renderExplanation, renderOperationList } from './blocks.ts';
 import type { OperationBoardOptions } from './board.ts';
 import type { SlackMessage } from './channel.ts';

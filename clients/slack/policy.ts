@@ -1,7 +1,7 @@
 /** The Slack bot's authorization policy. Everything that the policy file does not allow is denied. */
 import { existsSync, statSync } from 'node:fs';
 import { z } from 'zod';
-import { deprecatedPolicyKeys, policyDeprecationNotes } from '../../domain/deprecated-keys.ts';
+import { deprecatedPolicyKeys, policyDeprecationNotes } from '../../domain/compat/deprecated-keys.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';

@@ -1,7 +1,7 @@
 /** Ephemeral replies, which only the requesting user sees. */
 import { describeError } from '../terminal/failures.ts';
-import type { OperationCommand } from '../requests/operation-commands.ts';
-import type { StartableRequest } from '../requests/request.ts';
+import type { OperationCommand } from '../operations/operation-commands.ts';
+import type { StartableRequest } from '../../planning/request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import type { SlackMessage } from './channel.ts';
 import { argumentUsage, commandSynopsis, slackCommands, slackOptions } from './commands.ts';

@@ -1,7 +1,7 @@
 /** Runs the Slack bot until the process is signalled to stop. */
 import { withTemporal } from '../../connections/session.ts';
-import type { OperationCommand } from '../requests/operation-commands.ts';
-import type { RequestDependencies } from '../requests/sources.ts';
+import type { OperationCommand } from '../operations/operation-commands.ts';
+import type { RequestDependencies } from '../../planning/sources.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { SlackBot } from './bot.ts';
 import { slackSettings } from './settings.ts';

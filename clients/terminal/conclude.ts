@@ -1,7 +1,7 @@
 /** Prints an operation's outcome when the command stops following it. */
 import { EXIT, type ExitCode } from '../../connections/errors.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
-import type { OperationFailure } from '../operations/outcome.ts';
+import type { OperationFailure } from '../../planning/runs/outcome.ts';
 import type { Output } from './output.ts';
 
 export interface FollowOptions {

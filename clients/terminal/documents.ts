@@ -30,12 +30,12 @@ import type { DoctorReport } from '../doctor/doctor.ts';
 import type { DrillSummary } from '../etcd/drills.ts';
 import type { ImportedBackup } from '../etcd/import.ts';
 import type { ListedCopy, ReplicaCoverage } from '../etcd/replica.ts';
-import type { BakedImage } from '../images/catalog.ts';
+import type { BakedImage } from '../../planning/images/catalog.ts';
 import type { IssuedEntry } from '../pki-catalog/issue.ts';
 import type { Notification } from '../notify/notification.ts';
 import type { OperationStatusWithSource } from '../operations/explain.ts';
-import type { OperationSummary } from '../operations/operations.ts';
-import type { OperationFailure } from '../operations/outcome.ts';
+import type { OperationSummary } from '../../planning/runs/operations.ts';
+import type { OperationFailure } from '../../planning/runs/outcome.ts';
 import type { OperationRecord } from '../operations/records.ts';
 import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
@@ -43,7 +43,7 @@ import type { ServiceSummary } from '../services/summary.ts';
 import type { TemporalSetup } from '../setup/temporal.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
 import type { ZoneKeys } from '../zones/keys.ts';
-import type { AutoReplaceState } from '../zones/watch.ts';
+import type { AutoReplaceState } from '../../planning/zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 
 export interface Documents {

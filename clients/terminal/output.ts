@@ -5,7 +5,7 @@ import type { ExitCode } from '../../connections/errors.ts';
 import { printableJson, printableLines } from '../../domain/text/printable.ts';
 import type { Document } from './documents.ts';
 import type { OperationPresenter } from './presenter.ts';
-import { toSingleLineCell, displayWidth, cutToColumns, padToColumns } from './columns.ts';
+import { toSingleLineCell, displayWidth, cutToColumns, padToColumns } from '../../planning/text/columns.ts';
 
 export interface Output {
   readonly json: boolean;

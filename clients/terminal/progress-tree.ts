@@ -1,7 +1,7 @@
 /** Draws an operation's steps as a tree with durations, grouped by the part of the step id before the first slash. */
 import type { StepView } from '../../domain/explain.ts';
 import { formatDuration } from './output.ts';
-import { toSingleLineCell, displayWidth, cutToColumns } from './columns.ts';
+import { toSingleLineCell, displayWidth, cutToColumns } from '../../planning/text/columns.ts';
 
 export interface Colors {
   readonly green: (text: string) => string;

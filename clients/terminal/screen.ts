@@ -12,7 +12,7 @@ import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
 import { isRetryCausedByError } from '../operations/retries.ts';
-import { wrapToColumns } from './columns.ts';
+import { wrapToColumns } from '../../planning/text/columns.ts';
 import { formatDuration } from './output.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';

@@ -8,9 +8,13 @@ import type { ZoneOverview } from '../../clients/overview/zone.ts';
 import { operationSummaryFromRecord, type OperationRecord } from '../../clients/operations/records.ts';
 import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import { listZoneMachines, withUnknownMachineState, type MachineView } from '../../clients/zones/machines.ts';
+import {
+  listZoneMachines,
+  withUnknownMachineState,
+  type MachineView,
+} from '../../planning/zones/machines.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
-import { rewordForDisplay } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
-import { deprecatedBackupFields } from './deprecated-inputs.ts';
+import { deprecatedBackupFields } from '../compat/deprecated-inputs.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import { ETCD_CLUSTERS } from '../etcd/clusters.ts';
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { dnsQueries } from '../../activities/dns/dns-queries.ts';
-import { lookUpDelegation } from '../../clients/zones/naming.ts';
+import { lookUpDelegation } from '../../planning/zones/naming.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { dnsRecordValues } from '../../domain/network/dns.ts';
 import { delegationPlanLines } from '../../domain/zone/dns/delegation.ts';

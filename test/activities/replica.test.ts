@@ -24,7 +24,7 @@ import { createPkiActivities } from '../../activities/index.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { loadCaKeyPair, sealedKeySchema } from '../../activities/pki/authority-store.ts';
 import { readStoredSecret } from '../../activities/pki/stored-secrets.ts';
-import { encryptWithKms } from '../../clients/secrets/store.ts';
+import { encryptWithKms } from '../../planning/secrets/store.ts';
 import { awsConnectionOf, replicaConnectionOf, type Connection } from '../../connections/roles.ts';
 import { workerRoleName } from '../../domain/aws/account-names.ts';
 import { WORKER_ROLES, type WorkerRole } from '../../domain/aws/worker-roles.ts';

@@ -17,17 +17,17 @@ import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { deliverResourceSecrets } from '../../activities/pki/resource-secrets.ts';
 import { generateKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
-import { prepareZoneSpecForUpdate } from '../../clients/credentials-in-files.ts';
-import type { RequestDependencies } from '../../clients/requests/sources.ts';
-import { prepareResourcesUpdate } from '../../clients/requests/update-resources.ts';
-import { uploadResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
+import { prepareZoneSpecForUpdate } from '../../planning/input/credentials-in-files.ts';
+import type { RequestDependencies } from '../../planning/sources.ts';
+import { prepareResourcesUpdate } from '../../planning/updates/update-resources.ts';
+import { uploadResourceSecrets } from '../../planning/secrets/resource-secrets.ts';
 import {
   initialResourcesForPlan,
   renderInitialResources,
   uploadInitialResources,
   withoutSecretValues,
   type RenderedResourceEntry,
-} from '../../clients/zones/initial-resources.ts';
+} from '../../planning/zones/initial-resources.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { parse } from '../../domain/input/parse.ts';

@@ -22,7 +22,7 @@ import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/
 import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { storedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
-import { renderInitialResources } from '../../clients/zones/initial-resources.ts';
+import { renderInitialResources } from '../../planning/zones/initial-resources.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   renderedResourcesKey,

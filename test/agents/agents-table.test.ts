@@ -17,7 +17,7 @@ import {
 } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { renderAgentUnitFiles, renderAgentSysusersFile } from '../../machine/agent-files.ts';
-import { agentEntryModules } from '../../clients/recipes/bundle-agents.ts';
+import { agentEntryModules } from '../../planning/recipes/bundle-agents.ts';
 import { machineConfig, nodeFacts, SERVICE_CIDR } from './machine-fixture.ts';
 
 const settings = {

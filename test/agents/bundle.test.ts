@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { bundleAgents } from '../../clients/recipes/bundle-agents.ts';
+import { bundleAgents } from '../../planning/recipes/bundle-agents.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-bundle-'));
 after(() => rmSync(home, { recursive: true }));

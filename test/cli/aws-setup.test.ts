@@ -18,7 +18,7 @@ import {
   createChangeSet,
   waitForStableStack,
 } from '../../clients/setup/change-set.ts';
-import { zoneStoreIssues } from '../../clients/zone-store.ts';
+import { zoneStoreIssues } from '../../planning/account/zone-store.ts';
 import { withAws } from '../../connections/aws.ts';
 import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { accountStackTemplate } from '../../domain/iam/account-stack.ts';

@@ -25,16 +25,16 @@ import {
 } from '@aws-sdk/client-s3';
 import { parse as parseYaml, stringify } from 'yaml';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
-import { followBakeLog } from '../../clients/images/bake-log.ts';
+import { followBakeLog } from '../../planning/images/bake-log.ts';
 import {
   findOperationRecord,
   readOperationRecords,
   type OperationRecord,
 } from '../../clients/operations/records.ts';
-import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
-import { zoneStoreIssues } from '../../clients/zone-store.ts';
-import { planPreparedZone } from '../../clients/zones/prepare.ts';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { prepareCreateZone } from '../../planning/operations/create-zone.ts';
+import { zoneStoreIssues } from '../../planning/account/zone-store.ts';
+import { planPreparedZone } from '../../planning/zones/prepare.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { recipeArchiveKey } from '../../domain/image/archive.ts';

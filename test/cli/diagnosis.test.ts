@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { diagnoseZone } from '../../clients/overview/health.ts';
-import type { MachineView } from '../../clients/zones/machines.ts';
+import type { MachineView } from '../../planning/zones/machines.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 
 test('an unresponsive router is reported separately only while its machine is running', () => {

@@ -18,7 +18,7 @@ import {
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { GetBucketLifecycleConfigurationCommand } from '@aws-sdk/client-s3';
 import { stringify } from 'yaml';
-import { quotaIssues } from '../../clients/quotas.ts';
+import { quotaIssues } from '../../planning/account/quotas.ts';
 import { executeChangeSet, createChangeSet, waitForStableStack } from '../../clients/setup/change-set.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';

@@ -14,7 +14,7 @@ import { Notifier } from '../../clients/notify/notifier.ts';
 import { OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
 import { webhookSignature } from '../../clients/notify/send.ts';
 import { readNotificationReceivers } from '../../clients/notify/settings.ts';
-import { listOperations } from '../../clients/operations/operations.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { InvalidInput } from '../../domain/errors.ts';

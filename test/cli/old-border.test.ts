@@ -17,9 +17,9 @@ import {
 import { planStore } from '../../activities/cloud/store/plans.ts';
 import { servicesRecordQueries } from '../../activities/service/record-queries.ts';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
-import { findZoneImage } from '../../clients/images/source-image.ts';
+import { findZoneImage } from '../../planning/images/source-image.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';

@@ -1,8 +1,8 @@
 /** Actors, ids and reasons with special characters, from the command line to a real Temporal server and back. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { describeWorkflow } from '../../clients/operations/describe.ts';
-import { listOperations } from '../../clients/operations/operations.ts';
+import { describeWorkflow } from '../../planning/runs/describe.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 import { withTemporal } from '../../connections/session.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { eventually } from '../workflows/toy-runtime.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
-import { queryServiceDiscoveryState } from '../../clients/zones/inspect.ts';
+import { queryServiceDiscoveryState } from '../../planning/zones/inspect.ts';
 import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';

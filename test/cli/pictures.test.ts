@@ -7,7 +7,7 @@ import { drawPlan } from '../../clients/pictures/plan.ts';
 import { textWidth } from '../../clients/pictures/svg.ts';
 import { drawTimeline, type OperationDocument } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import { machineChangesInUpdate } from '../../clients/requests/update-plan.ts';
+import { machineChangesInUpdate } from '../../planning/updates/update-plan.ts';
 import { examples } from '../../docs/pictures/examples.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { machineNames } from '../../domain/zone/state/manifest.ts';

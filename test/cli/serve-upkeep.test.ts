@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { getCallerIdentity } from '../../clients/account.ts';
+import { getCallerIdentity } from '../../planning/account/account.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
 import { checkHealth, createCredentialsCheck } from '../../clients/serve/health.ts';
 import { programForDatabase } from '../../clients/serve/temporal-program.ts';

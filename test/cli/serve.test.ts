@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parseDocument } from 'yaml';
 import type { HealthReport } from '../../clients/serve/health.ts';
-import { temporalTlsIssues } from '../../clients/temporal-identity.ts';
+import { temporalTlsIssues } from '../../planning/account/temporal-identity.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { identityOf, isAlive, type ProcessIdentity } from '../../toolchain/process-identity.ts';

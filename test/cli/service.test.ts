@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import { withContainerImages } from '../../clients/services/read-services.ts';
+import { withContainerImages } from '../../planning/services/read-services.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';

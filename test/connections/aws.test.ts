@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { uploadBakeRecipe } from '../../clients/images/request-bake.ts';
+import { uploadBakeRecipe } from '../../planning/images/request-bake.ts';
 import { EXIT } from '../../connections/errors.ts';
 
 test('names the endpoint and the context if the zone store is unreachable', async () => {

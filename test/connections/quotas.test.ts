@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { assertWithinQuotas } from '../../clients/quotas.ts';
+import { assertWithinQuotas } from '../../planning/account/quotas.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { getServiceQuota } from '../../connections/service-quotas.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { test } from 'node:test';
-import { assertTemporalTlsTrusted } from '../../clients/temporal-identity.ts';
+import { assertTemporalTlsTrusted } from '../../planning/account/temporal-identity.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 
 const context = { name: 'prod', temporal: { address: 'temporal.test:7233' } } as ZonewrightContext;

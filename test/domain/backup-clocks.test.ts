@@ -1,7 +1,7 @@
 /** A wrong clock changes neither which backup is the latest nor which ones retention removes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { chooseBackup } from '../../clients/etcd/backups.ts';
+import { chooseBackup } from '../../planning/etcd/backups.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { isProven, readBackups, type Backup } from '../../domain/etcd/catalogue.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { rewordForDisplay } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../domain/services/plan/change.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import { assertDockerOptionsTranslate } from '../../domain/services/spec/deprecated.ts';
+import { assertDockerOptionsTranslate } from '../../domain/compat/deprecated-services.ts';
 import { translateDockerOptions } from '../../domain/services/spec/docker-options.ts';
 import { REFUSALS, TRANSLATIONS } from '../../domain/services/spec/docker-translations.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';

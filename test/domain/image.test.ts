@@ -5,7 +5,7 @@ import { bakeId, bakeWorkflowId, withSecurityUpdates, type BakeInputs } from '..
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
-import { readRecipe } from '../../clients/recipes/read-recipe.ts';
+import { readRecipe } from '../../planning/recipes/read-recipe.ts';
 import { dependenciesOf, dependencyLayers, type PlannedStep } from '../../domain/plan.ts';
 import { storeKmsPolicyStatement } from '../../domain/store/keys.ts';
 

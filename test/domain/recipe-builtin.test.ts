@@ -5,8 +5,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { packRecipe } from '../../clients/recipes/pack.ts';
-import type { ImageArchAndKubernetesVersion } from '../../clients/recipes/sources.ts';
+import { packRecipe } from '../../planning/recipes/pack.ts';
+import type { ImageArchAndKubernetesVersion } from '../../planning/recipes/sources.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-builtin-'));

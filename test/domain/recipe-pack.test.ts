@@ -17,7 +17,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
-import { packRecipe } from '../../clients/recipes/pack.ts';
+import { packRecipe } from '../../planning/recipes/pack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { ImageFeature } from '../../domain/recipe.ts';
 

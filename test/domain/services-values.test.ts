@@ -8,7 +8,7 @@ import { after, suite, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
-import { readServices } from '../../clients/services/read-services.ts';
+import { readServices } from '../../planning/services/read-services.ts';
 import {
   serviceChangeText,
   planServiceChange,

@@ -1,7 +1,7 @@
 /** How the optional settings of a zone file affect plans. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertNoCidrOverlap } from '../../clients/zones/placement.ts';
+import { assertNoCidrOverlap } from '../../planning/zones/placement.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planUpgrade } from '../../domain/upgrade.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readPrices } from '../../clients/prices.ts';
+import { readPrices } from '../../planning/account/prices.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -12,7 +12,7 @@ import { resources, type Kind, type PlanOf } from '../../domain/resources/index.
 import { canonicalPlanJson, planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
 import { formatZonePlan } from '../../domain/zone/operations/print-plan.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { planOf, refOf, someSpec, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 type StepOf<K extends Kind> = Extract<PlannedStep, { kind: K }>;

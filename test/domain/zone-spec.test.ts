@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { parse as parseYaml, stringify } from 'yaml';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { ec2Principal, partitionOf } from '../../domain/aws/partitions.ts';

@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { readServices } from '../../clients/services/read-services.ts';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readServices } from '../../planning/services/read-services.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import {
   isHandWrittenInput,

@@ -53,8 +53,8 @@ test('the operations reference is current (to update it: node docs/operations/ge
 test('every operation has a request module with the same name', () => {
   const lacking = types
     .map((type) => type.replaceAll(/(?<=[a-z])[A-Z]/g, '-$&').toLowerCase())
-    .filter((name) => !existsSync(join(import.meta.dirname, `../../clients/requests/${name}.ts`)));
-  assert.deepEqual(lacking, [], 'write clients/requests/<name>.ts');
+    .filter((name) => !existsSync(join(import.meta.dirname, `../../planning/operations/${name}.ts`)));
+  assert.deepEqual(lacking, [], 'write planning/operations/<name>.ts');
 });
 
 test('every schedulable operation accepts a time limit', () => {

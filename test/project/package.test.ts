@@ -120,7 +120,7 @@ test('every import is a file of the package or a declared dependency, and every 
 });
 
 test('assets are packaged next to the compiled code, with the same content and executable bits', () => {
-  const patterns = ['examples/**', 'toolchain/**', 'sandbox/**', 'clients/*.yaml', 'schema/*.json'];
+  const patterns = ['examples/**', 'toolchain/**', 'sandbox/**', 'planning/**/*.yaml', 'schema/*.json'];
   const assets = globSync(patterns, { cwd: SOURCES }).filter(
     (path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile(),
   );
@@ -216,7 +216,7 @@ test('the workflow bundle is built from the package, and has the same version wh
 });
 
 test('the agents are bundled from the package, and need only Node to run', () => {
-  const folder = call(LOCAL, 'clients/recipes/bundle-agents.js', 'bundleAgents()') as string;
+  const folder = call(LOCAL, 'planning/recipes/bundle-agents.js', 'bundleAgents()') as string;
   assert.ok(existsSync(join(folder, 'releases/x86_64-unknown-linux-gnu/index.node')));
   // The agent exits when it reads its configuration file, which exists only on a zone's machines.
   const { status, stdout, stderr } = spawnSync(process.execPath, [join(folder, 'zone-worker.mjs')], {

@@ -70,7 +70,7 @@ export async function prepareGreetZone(
     text: "  GreetZone: z.strictObject({ zone, greeting: text('What to say.') }),\n",
   },
   {
-    path: 'clients/requests/plan-operation.ts',
+    path: 'planning/plan-operation.ts',
     after: 'const PLANNERS: { readonly [T in OperationType]: Planner<T> } = {\n',
     text: `  GreetZone: async (sources, { zone, greeting }) =>
     (await import('./greet-zone.ts')).prepareGreetZone(sources, zone, greeting),
@@ -149,7 +149,7 @@ export const TOY_OPTION: readonly Edit[] = [
     text: '  mood: z.string().optional(),\n',
   },
   {
-    path: 'clients/requests/start-options.ts',
+    path: 'clients/operations/start-options.ts',
     after: 'export const START_OPTIONS: readonly StartOption[] = [\n',
     text: "  { name: 'mood', value: '<text>', about: 'how you feel about it', input: (mood) => ({ mood }) },\n",
   },

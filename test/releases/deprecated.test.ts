@@ -9,11 +9,11 @@ import { retentionMutations } from '../../activities/etcd/retention-mutations.ts
 import { listCompletions } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { flattenCommands } from '../../clients/cli/run.ts';
-import { describeWorkflow } from '../../clients/operations/describe.ts';
-import { parseStartOptions } from '../../clients/requests/start-options.ts';
-import { readServices } from '../../clients/services/read-services.ts';
+import { describeWorkflow } from '../../planning/runs/describe.ts';
+import { parseStartOptions } from '../../clients/operations/start-options.ts';
+import { readServices } from '../../planning/services/read-services.ts';
 import { readSlackPolicy } from '../../clients/slack/policy.ts';
-import * as fields from '../../clients/terminal/deprecated-fields.ts';
+import * as fields from '../../planning/compat/json-fields.ts';
 import {
   loadContext,
   borderTemporalEndpoint,
@@ -27,19 +27,19 @@ import {
   migrateDeprecatedInput,
   extractInlineServicesSpec,
   inputDeprecationNotes,
-} from '../../domain/operations/deprecated-inputs.ts';
+} from '../../domain/compat/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   buildChangeRequest,
   planServiceChangeOrThrow,
   type ServiceChange,
 } from '../../domain/services/plan/change.ts';
-import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
+import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
-import { withImpliedLockManagerQueue } from '../../workers/deprecated-hosts.ts';
+import { withImpliedLockManagerQueue } from '../../workers/compat/deprecated-hosts.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runInProcess } from '../cli/in-process.ts';

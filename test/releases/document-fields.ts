@@ -102,7 +102,7 @@ function formatLines(program: TS.Program, checkout: string): string[] {
 /** `plan of <workflow type> .field`: the `document` of each request, which `--plan` prints as `plan/1`. */
 function planLines(program: TS.Program, checkout: string): string[] {
   const checker = program.getTypeChecker();
-  return nodesIn(program, join(checkout, 'clients/requests/'))
+  return nodesIn(program, join(checkout, 'planning/'))
     .filter(ts.isObjectLiteralExpression)
     .filter(({ properties }) =>
       properties.some(({ name }) => name !== undefined && ts.isIdentifier(name) && name.text === 'document'),
@@ -142,7 +142,12 @@ function typeOfProperty(checker: TS.TypeChecker, type: TS.Type, name: string): T
 }
 
 export function documentLines(checkout: string): string[] {
-  const program = programOf(checkout, ['clients/cli/*.ts', 'clients/requests/*.ts', 'workflows/index.ts']);
+  const program = programOf(checkout, [
+    'clients/cli/*.ts',
+    'planning/operations/*.ts',
+    'clients/hosts/*.ts',
+    'workflows/index.ts',
+  ]);
   // Creating the checker binds the files, which gives nodes their parents.
   program.getTypeChecker();
   return sorted([

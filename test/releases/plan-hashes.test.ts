@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
-import { withDeprecatedServiceChangeFields } from '../../clients/terminal/deprecated-fields.ts';
+import { withDeprecatedServiceChangeFields } from '../../planning/compat/json-fields.ts';
 import { type PlannerDependencies, planners } from '../../domain/planners.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';

@@ -14,7 +14,7 @@ import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { createSigningRequest, generateKey, publicKeyPemOf } from '../../agents/host/key-pairs.ts';
 import { JoinReport } from '../../agents/join/report.ts';
-import { uploadResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
+import { uploadResourceSecrets } from '../../planning/secrets/resource-secrets.ts';
 import { newClaim, sealHeaders } from '../../connections/proofs.ts';
 import { accessRequestSignedText, IDENTITY_PROOF_HEADER } from '../../domain/access.ts';
 import { claimSignedText, startSubject } from '../../domain/approvals/proof.ts';

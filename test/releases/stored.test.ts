@@ -20,8 +20,8 @@ import { collectRecoverySet } from '../../activities/etcd/recovery-set-mutations
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
-import { listImages } from '../../clients/images/catalog.ts';
-import { readServices } from '../../clients/services/read-services.ts';
+import { listImages } from '../../planning/images/catalog.ts';
+import { readServices } from '../../planning/services/read-services.ts';
 import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { manifestOfRecoverySet, servicesOfRecoverySet } from '../../domain/backups/recovery-set.ts';

@@ -15,8 +15,8 @@ import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/c
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { readStoredCa } from '../../activities/pki/authority-store.ts';
 import { findOperationRecord, readOperationRecords } from '../../clients/operations/records.ts';
-import { readStoredArchiveChecksum } from '../../clients/recipes/upload.ts';
-import { listZoneManifests, listManifestsToFindZone } from '../../clients/zones/manifests.ts';
+import { readStoredArchiveChecksum } from '../../planning/recipes/upload.ts';
+import { listZoneManifests, listManifestsToFindZone } from '../../planning/zones/manifests.ts';
 import { canRemoveLeftovers, type InterruptedOperation } from '../../domain/operations/terminated.ts';
 import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import { buildRoutesFromRegistrations } from '../../domain/discovery/projection.ts';

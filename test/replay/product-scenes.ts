@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';

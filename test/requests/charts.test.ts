@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { renderInitialResources } from '../../clients/zones/initial-resources.ts';
+import { renderInitialResources } from '../../planning/zones/initial-resources.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';

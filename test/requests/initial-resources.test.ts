@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { initialResourcesForPlan, renderInitialResources } from '../../clients/zones/initial-resources.ts';
+import { initialResourcesForPlan, renderInitialResources } from '../../planning/zones/initial-resources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {

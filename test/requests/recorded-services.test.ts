@@ -10,8 +10,8 @@ import {
   prepareServiceRollback,
   prepareRollingUpdate,
   prepareServiceScale,
-} from '../../clients/requests/rolling-service-update.ts';
-import type { RequestDependencies } from '../../clients/requests/sources.ts';
+} from '../../planning/operations/rolling-service-update.ts';
+import type { RequestDependencies } from '../../planning/sources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';

@@ -1,8 +1,8 @@
 /** Bad short inputs and hand-written inputs are refused before AWS or Temporal is contacted. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planOperation } from '../../clients/requests/plan-operation.ts';
-import type { RequestDependencies } from '../../clients/requests/sources.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
+import type { RequestDependencies } from '../../planning/sources.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import {
   assertUsableWorkflowId,

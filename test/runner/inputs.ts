@@ -5,7 +5,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
 
 const FIXTURE = /^(test\/(?!runner\/)|docs\/pictures\/|sandbox\/hollow-zone\/)/;
-const PRODUCT = '{activities,agents,clients,domain,machine,sandbox,workers,workflows}/**/*.ts';
+const PRODUCT = '{activities,agents,clients,domain,machine,planning,sandbox,workers,workflows}/**/*.ts';
 
 const importsOf = (root: string, path: string, text: string): string[] =>
   [...text.matchAll(/ from '(\.[^']+\.ts)';$/gm)]

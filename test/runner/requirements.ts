@@ -1,7 +1,7 @@
 /** Determines whether test files need root, and which tools they need. */
 import { join } from 'node:path';
 import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import {
   obtainAllTools,
   obtainOptionalTool,

@@ -2,8 +2,8 @@
 import { Argument } from 'commander';
 import { CliCommand } from '../../clients/cli/shared/command.ts';
 import { withStartOptions } from '../../clients/cli/shared/operation-options.ts';
-import type { OperationCommand } from '../../clients/requests/operation-commands.ts';
-import type { OperationRequest, StartableRequest } from '../../clients/requests/request.ts';
+import type { OperationCommand } from '../../clients/operations/operation-commands.ts';
+import type { OperationRequest, StartableRequest } from '../../planning/request.ts';
 import { SlackBot } from '../../clients/slack/bot.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import type { StepView } from '../../domain/explain.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { listOperations } from '../../clients/operations/operations.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { eventually, explain, waitForExplanation, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { ALICE, GROUP, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './bot-fixture.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { parse, stringify } from 'yaml';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

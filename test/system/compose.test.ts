@@ -208,7 +208,7 @@ suite('docker-compose.yml', { skip }, () => {
       ),
     );
     const modules = [...new Set([...files.map((file) => `/app/${file}`), ...onDemand])];
-    assert.ok(modules.includes('/app/clients/secrets/store.ts'));
+    assert.ok(modules.includes('/app/planning/secrets/store.ts'));
     const loaded = await inImage(
       `Promise.all(${JSON.stringify(modules)}.map((name) => import(name))).then((all) => console.log(all.length))`,
     );

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
+import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';

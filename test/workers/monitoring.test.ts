@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
-import { listOperations } from '../../clients/operations/operations.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';

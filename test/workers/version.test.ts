@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import type { DoctorReport } from '../../clients/doctor/doctor.ts';
 import { QueueMetrics } from '../../clients/metrics/exporter.ts';
 import { explainOperation, queryFinalProgress, pollOperation } from '../../clients/operations/explain.ts';
-import { startWorkflow } from '../../clients/requests/start.ts';
+import { startWorkflow } from '../../clients/operations/start.ts';
 import { canOperationBeQueried, isTaskQueuePolled } from '../../connections/pollers.ts';
 import { deleteOldWorkerVersions } from '../../connections/version-changes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';

@@ -6,7 +6,7 @@ import { after, before, suite, test } from 'node:test';
 import { RawValue } from '@temporalio/common';
 import protos from '@temporalio/proto';
 import { Worker } from '@temporalio/worker';
-import { startQueryWorkflow } from '../../clients/zones/inspect.ts';
+import { startQueryWorkflow } from '../../planning/zones/inspect.ts';
 import { QUERY_GUARD_INTERCEPTOR_PATH, SIGNAL_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 import { toyBundle } from './toy-bundle.ts';
 import {

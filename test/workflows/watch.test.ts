@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import type { ClusterHealthPollInput } from '../../activities/zone/health-queries.ts';
 import type { MachineStatusPollInput } from '../../activities/machine/machine-queries.ts';
-import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
+import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';

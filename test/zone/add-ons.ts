@@ -3,7 +3,7 @@ import type { V1Deployment } from '@kubernetes/client-node';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
-import { renderChart } from '../../clients/zones/charts.ts';
+import { renderChart } from '../../planning/zones/charts.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { InitialResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';

@@ -1,7 +1,7 @@
 /** A zone of three directors moves from Kubernetes 1.33 to 1.34 while it serves. The tests build on each other. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { findActiveZone } from '../../clients/zones/find-zone.ts';
+import { findActiveZone } from '../../planning/zones/find-zone.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { LoadGenerator } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';

@@ -9,7 +9,7 @@ import { parseDocument } from 'yaml';
 import { loadContext } from '../../connections/contexts.ts';
 import type { ClusterComponentHealth } from '../../domain/zone/state/health.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
+import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
 import { startHttpLoadGenerator, type LoadGenerator, type LoadTestReport } from '../../sandbox/load/load.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { readYamlFile } from '../../clients/yaml-file.ts';
+import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { LoadGenerator } from '../../sandbox/load/load.ts';

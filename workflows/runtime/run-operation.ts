@@ -11,7 +11,7 @@ import {
 import type { z } from 'zod';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { migrateDeprecatedInput, inputDeprecationNotes } from '../../domain/operations/deprecated-inputs.ts';
+import { migrateDeprecatedInput, inputDeprecationNotes } from '../../domain/compat/deprecated-inputs.ts';
 import {
   isStartedBySchedule,
   isStartedByZoneWatch,

@@ -4,7 +4,7 @@
  */
 import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/workflow';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
-import { rewordForDisplay } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import {
   dependenciesOf,

@@ -12,7 +12,7 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
-import { extractInlineServicesSpec } from '../../domain/operations/deprecated-inputs.ts';
+import { extractInlineServicesSpec } from '../../domain/compat/deprecated-inputs.ts';
 import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';

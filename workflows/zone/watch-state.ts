@@ -1,7 +1,7 @@
 /** The ZoneWatch workflow's state, and how it is published to the workflow memo and the Temporal UI. */
 import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
-import { rewordForDisplay } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { autoReplaceRulesSchema, type ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';

@@ -20,7 +20,7 @@ import {
   TemporalFailure,
   upsertSearchAttributes,
 } from '@temporalio/workflow';
-import { rewordForDisplay } from '../../domain/display-text.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';

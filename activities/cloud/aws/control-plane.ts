@@ -5,7 +5,7 @@ import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 
 /**
  * Reads the states of a zone's directors and borders. It uses filters, because one unknown id fails a request by ids.
- * The CLI's version is clients/zones/control-plane.ts.
+ * The CLI's version is planning/zones/control-plane.ts.
  */
 export const describeControlPlane = (
   client: EC2Client,

@@ -1,4 +1,4 @@
-/** Reads which zonewright release each machine of a zone runs. The CLI's version is clients/zones/releases.ts. */
+/** Reads which zonewright release each machine of a zone runs. The CLI's version is planning/zones/releases.ts. */
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { collectPages } from '../../../domain/pagination.ts';
 import {

@@ -10,7 +10,7 @@ import {
   commandAction,
   type Output,
 } from '../../terminal/output.ts';
-import type { RestoreObjectsOptions } from '../../requests/restore-objects.ts';
+import type { RestoreObjectsOptions } from '../../../planning/operations/restore-objects.ts';
 import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
@@ -56,7 +56,7 @@ export function addEtcdCommands(program: CliCommand): void {
       )
       .example('etcd backup zone03 --cron "30 2 * * *" --time-zone Europe/Berlin', 'Back up every night'),
     async (sources, zone: string, options: BackUpOptions) => {
-      const { prepareEtcdBackup } = await import('../../requests/etcd-backup-restore.ts');
+      const { prepareEtcdBackup } = await import('../../../planning/operations/etcd-backup-restore.ts');
       const { cadenceFromOptions } = await import('../../schedules/cadence-options.ts');
       const {
         keepLast: last,
@@ -87,7 +87,11 @@ export function addEtcdCommands(program: CliCommand): void {
       .description('verify an existing backup by restoring it into a temporary etcd')
       .example('etcd prove zone03'),
     async (sources, zone: string, selector: string) =>
-      (await import('../../requests/prove-backup.ts')).prepareProveBackup(sources, zone, selector),
+      (await import('../../../planning/operations/prove-backup.ts')).prepareProveBackup(
+        sources,
+        zone,
+        selector,
+      ),
   );
   setStartOperationAction(
     ['EtcdRestore', 'RestoreObjects'],
@@ -125,13 +129,13 @@ export function addEtcdCommands(program: CliCommand): void {
       options: RestoreObjectsOptions & { readonly avoid?: string },
     ) =>
       (options.namespace ?? options.allNamespaces ?? options.fromZone) === undefined
-        ? (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(
+        ? (await import('../../../planning/operations/etcd-restore.ts')).prepareEtcdRestore(
             sources,
             zone,
             selector,
             options.avoid,
           )
-        : (await import('../../requests/restore-objects.ts')).prepareRestoreObjects(
+        : (await import('../../../planning/operations/restore-objects.ts')).prepareRestoreObjects(
             sources,
             zone,
             selector,
@@ -174,12 +178,13 @@ function addBackupCommands(etcd: CliCommand): void {
 async function list(output: Output, name: string, options: { readonly replica?: true }): Promise<void> {
   if (options.replica) return listCopies(output, name);
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
+  const { withSnapshotHashes } = await import('../../../planning/compat/json-fields.ts');
   const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
   const { findZoneOfBackups, listZoneBackups, readZoneBackupRetention } =
-    await import('../../etcd/backups.ts');
-  const { previewRetentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
+    await import('../../../planning/etcd/backups.ts');
+  const { previewRetentionAfterNextBackup } =
+    await import('../../../planning/operations/etcd-backup-restore.ts');
   const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
   const context = loadContext();
   const zone = await findZoneOfBackups(name, context);

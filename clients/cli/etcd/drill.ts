@@ -36,7 +36,7 @@ export function addDrillCommand(etcd: CliCommand): void {
       .example('etcd drill zone03', 'Run a drill now')
       .example('etcd drill zone03 --cron "0 6 * * mon"', 'Run a drill every Monday'),
     async (sources, zone: string, backup: string, options: DrillCommandOptions) => {
-      const { prepareRecoveryDrill } = await import('../../requests/recovery-drill.ts');
+      const { prepareRecoveryDrill } = await import('../../../planning/operations/recovery-drill.ts');
       const { cadenceFromOptions } = await import('../../schedules/cadence-options.ts');
       const { into, timeout: timeoutMs } = options;
       return prepareRecoveryDrill(sources, zone, {

@@ -59,7 +59,7 @@ export function addScheduleCommands(program: CliCommand): void {
 const timeText = (iso: string | null | undefined): string => iso?.slice(0, 19) ?? '';
 
 async function list(output: Output): Promise<void> {
-  const { listSchedules, withRunOutcomes } = await import('../../operations/read-schedules.ts');
+  const { listSchedules, withRunOutcomes } = await import('../../../planning/runs/read-schedules.ts');
   const schedules = await withTemporal(async ({ client }) =>
     Promise.all((await listSchedules(client)).map((one) => withRunOutcomes(client, one))),
   );
@@ -92,7 +92,7 @@ function failureLine({ id, recent }: ScheduleSummary): string[] {
 }
 
 async function show(output: Output, id: string): Promise<void> {
-  const { getScheduleDetails, withRunOutcomes } = await import('../../operations/read-schedules.ts');
+  const { getScheduleDetails, withRunOutcomes } = await import('../../../planning/runs/read-schedules.ts');
   const { cadenceText } = await import('../../../domain/schedules.ts');
   const details = await withTemporal(async ({ client }) =>
     withRunOutcomes(client, await getScheduleDetails(client, id)),
@@ -147,7 +147,7 @@ async function trigger(output: Output, id: string, options: TriggerOptions): Pro
 
 async function remove(output: Output, id: string, { yes }: { yes?: boolean }): Promise<void> {
   const { removeSchedule } = await import('../../schedules/control-schedule.ts');
-  const { getScheduleDetails } = await import('../../operations/read-schedules.ts');
+  const { getScheduleDetails } = await import('../../../planning/runs/read-schedules.ts');
   const { cadenceText } = await import('../../../domain/schedules.ts');
   const { deleteScheduleCopy } = await import('../../schedules/stored-schedules.ts');
   await withTemporal(async ({ client, context }) => {

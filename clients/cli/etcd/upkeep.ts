@@ -11,7 +11,7 @@ interface UpkeepOptions {
 const requestBuilder =
   (task: 'defrag' | 'disarm'): OperationRequestBuilder<[string, UpkeepOptions]> =>
   async (sources, zone, { force = false, corrupt = false }) =>
-    (await import('../../requests/maintain-etcd.ts')).prepareMaintainEtcd(sources, zone, {
+    (await import('../../../planning/operations/maintain-etcd.ts')).prepareMaintainEtcd(sources, zone, {
       task,
       force,
       corrupt,

@@ -3,8 +3,8 @@ import { InvalidArgumentError } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { DEFAULT_KUBERNETES_VERSION } from '../../../domain/zone/spec/versions.ts';
-import type { BakedImage } from '../../images/catalog.ts';
-import type { BakeOptions } from '../../requests/bake-ami.ts';
+import type { BakedImage } from '../../../planning/images/catalog.ts';
+import type { BakeOptions } from '../../../planning/operations/bake-ami.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
@@ -47,7 +47,7 @@ const addBakeCommand = (image: CliCommand): CliCommand =>
       .example('image bake ./my-recipe --log', 'Bake your own recipe and follow the build log')
       .example('image bake builtin:zone --security-updates', "Bake it again with today's security updates"),
     async (sources, folder: string, options: BakeOptions) =>
-      (await import('../../requests/bake-ami.ts')).prepareBakeAmi(sources, folder, options),
+      (await import('../../../planning/operations/bake-ami.ts')).prepareBakeAmi(sources, folder, options),
   );
 
 function addListCommand(image: CliCommand): void {
@@ -59,7 +59,7 @@ function addListCommand(image: CliCommand): void {
       commandAction(async (output) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { withAws } = await import('../../../connections/aws.ts');
-        const { listImages } = await import('../../images/catalog.ts');
+        const { listImages } = await import('../../../planning/images/catalog.ts');
         const images = await withAws(loadContext(), listImages);
         const rows = images.map(({ id, recipe, verified, state, createdAt, bake }) => [
           id,
@@ -104,8 +104,9 @@ async function findImagesWithUsers(
 ): Promise<(BakedImage & { readonly users: readonly string[] })[]> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { findImage, listImages, findResourcesUsingImage } = await import('../../images/catalog.ts');
-  const { listZoneManifests } = await import('../../zones/manifests.ts');
+  const { findImage, listImages, findResourcesUsingImage } =
+    await import('../../../planning/images/catalog.ts');
+  const { listZoneManifests } = await import('../../../planning/zones/manifests.ts');
   const context = loadContext();
   return withAws(context, async (aws) => {
     const images =
@@ -155,7 +156,7 @@ function addCollectCommand(image: CliCommand): void {
     .example('image gc --keep 1 --plan', 'Preview the cleanup')
     .action(
       commandAction(async (output, { keep, plan, yes }: CollectOptions) => {
-        const { imagesToGarbageCollect } = await import('../../images/catalog.ts');
+        const { imagesToGarbageCollect } = await import('../../../planning/images/catalog.ts');
         const images = await findImagesWithUsers();
         const old = new Set(imagesToGarbageCollect(images, keep).map(({ id }) => id));
         const unused = images.filter(({ id, users }) => old.has(id) && users.length === 0);
@@ -179,7 +180,7 @@ async function removeAll(
 ): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { removeImage } = await import('../../images/catalog.ts');
+  const { removeImage } = await import('../../../planning/images/catalog.ts');
   const ids = images.map(({ id }) => id);
   await confirm(output, { question: `Remove ${ids.join(', ')}?`, yes });
   await withAws(loadContext(), async (aws) => {

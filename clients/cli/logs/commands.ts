@@ -79,7 +79,7 @@ export function parseGrepOption(text: string): string {
 }
 
 async function zoneLogs(output: Output, name: string, options: LogFilter): Promise<ExitCode> {
-  const { findZone } = await import('../../zones/find-zone.ts');
+  const { findZone } = await import('../../../planning/zones/find-zone.ts');
   return showStoredLogs(output, await findZone(name), 'all', options);
 }
 
@@ -90,8 +90,8 @@ async function serviceLogs(
   options: InstanceLogOptions & { readonly gone?: true },
 ): Promise<ExitCode> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { findZone } = await import('../../zones/find-zone.ts');
-  const { requireService, readZoneState } = await import('../../services/zone-state.ts');
+  const { findZone } = await import('../../../planning/zones/find-zone.ts');
+  const { requireService, readZoneState } = await import('../../../planning/services/zone-state.ts');
   const { streamInstanceLogs } = await import('../../access/instance-logs.ts');
   const { instance, gone } = options;
   // `--gone` reads the log store without checking that the service exists, because it might have been removed.
@@ -129,7 +129,7 @@ async function nodeLogs(
   const { withSsh } = await import('../../access/ssh.ts');
   const { findInstanceIdOfRemovedMachine } = await import('../../access/removed-machines.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { findZone } = await import('../../zones/find-zone.ts');
+  const { findZone } = await import('../../../planning/zones/find-zone.ts');
   const context = loadContext();
   const manifest = await findZone(name, context);
   const machine = await findInstanceIdOfRemovedMachine(context, manifest, node);
@@ -155,7 +155,7 @@ async function showStoredLogs(
   options: LogFilter,
 ): Promise<ExitCode> {
   const { streamStoredLogs } = await import('../../access/stored-logs.ts');
-  const { listZoneMachines } = await import('../../zones/machines.ts');
+  const { listZoneMachines } = await import('../../../planning/zones/machines.ts');
   const { LOG_STORE_PORT } = await import('../../../domain/machines/logs.ts');
   const { zone, spec } = manifest;
   if (spec.monitoring !== true)

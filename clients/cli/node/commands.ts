@@ -1,9 +1,9 @@
 /** `zonewright node`: joins, lists, labels, replaces and removes a zone's machines. */
 import type { CliCommand } from '../shared/command.ts';
-import type { JoinScriptOptions } from '../../requests/join-script.ts';
-import type { JoinOptions } from '../../requests/node-join.ts';
-import type { NodeRemoveOptions } from '../../requests/node-remove.ts';
-import type { NodeReplaceOptions } from '../../requests/node-replace.ts';
+import type { JoinScriptOptions } from '../../hosts/join-script.ts';
+import type { JoinOptions } from '../../../planning/operations/node-join.ts';
+import type { NodeRemoveOptions } from '../../../planning/operations/node-remove.ts';
+import type { NodeReplaceOptions } from '../../../planning/operations/node-replace.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { addNodeConsoleCommand } from '../logs/console.ts';
 import { addNodeLogsCommand } from '../logs/commands.ts';
@@ -38,7 +38,7 @@ export function addNodeCommands(program: CliCommand): void {
       .example('node join zone03 --role director', 'Add a control-plane node')
       .example('node join zone03 --log', 'Watch the new machine boot'),
     async (sources, zone: string, options: JoinOptions) =>
-      (await import('../../requests/node-join.ts')).prepareNodeJoins(sources, zone, options),
+      (await import('../../../planning/operations/node-join.ts')).prepareNodeJoins(sources, zone, options),
   );
 
   setStartOperationAction(
@@ -57,7 +57,7 @@ export function addNodeCommands(program: CliCommand): void {
       .description('write a join script for a host outside EC2, and wait for the host to join')
       .example('node join-script zone03 --address 192.168.10.5 --via tgw-0123456789abcdef0'),
     async (sources, zone: string, options: JoinScriptOptions) =>
-      (await import('../../requests/join-script.ts')).prepareJoinScript(sources, zone, options),
+      (await import('../../hosts/join-script.ts')).prepareJoinScript(sources, zone, options),
   );
 
   node
@@ -80,7 +80,12 @@ export function addNodeCommands(program: CliCommand): void {
       .description("change a node's labels, including its scheduling groups")
       .example('node label zone03 worker-1 example.com/disk=ssd example.com/old-'),
     async (sources, zone: string, name: string, labels: readonly string[]) =>
-      (await import('../../requests/label-node.ts')).prepareLabelNode(sources, zone, name, labels),
+      (await import('../../../planning/operations/label-node.ts')).prepareLabelNode(
+        sources,
+        zone,
+        name,
+        labels,
+      ),
   );
 
   setStartOperationAction(
@@ -95,7 +100,12 @@ export function addNodeCommands(program: CliCommand): void {
       .description('drain a node and terminate its machine')
       .example('node remove zone03 worker-2'),
     async (sources, zone: string, name: string, options: NodeRemoveOptions) =>
-      (await import('../../requests/node-remove.ts')).prepareNodeRemove(sources, zone, name, options),
+      (await import('../../../planning/operations/node-remove.ts')).prepareNodeRemove(
+        sources,
+        zone,
+        name,
+        options,
+      ),
   );
 
   setStartOperationAction(
@@ -115,7 +125,12 @@ export function addNodeCommands(program: CliCommand): void {
       .description('join a new node, then drain and remove the old one')
       .example('node replace zone03 worker-2'),
     async (sources, zone: string, name: string, options: NodeReplaceOptions) =>
-      (await import('../../requests/node-replace.ts')).prepareNodeReplace(sources, zone, name, options),
+      (await import('../../../planning/operations/node-replace.ts')).prepareNodeReplace(
+        sources,
+        zone,
+        name,
+        options,
+      ),
   );
 }
 
@@ -123,7 +138,7 @@ async function list(output: Output, zone: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readMachines } = await import('../../overview/zone.ts');
   const { BestEffortReader } = await import('../../overview/partial-reader.ts');
-  const { findZone } = await import('../../zones/find-zone.ts');
+  const { findZone } = await import('../../../planning/zones/find-zone.ts');
   const { machinesTable, formatUnavailableSources } = await import('../../terminal/zone.ts');
   const context = loadContext();
   const manifest = await findZone(zone, context);

@@ -7,9 +7,9 @@ import { blockedOperationsLink } from '../../../connections/temporal-ui.ts';
 import { OPEN_STATES, OUTCOMES } from '../../../domain/operations/states.ts';
 import { TASK_QUEUES } from '../../../domain/queues.ts';
 import { printableJson } from '../../../domain/text/printable.ts';
-import { parsePositiveDurationMs } from '../../duration.ts';
-import type { OperationFilter, OperationSummary } from '../../operations/operations.ts';
-import { toSingleLineCell, cutToColumns } from '../../terminal/columns.ts';
+import { parsePositiveDurationMs } from '../../../planning/input/duration.ts';
+import type { OperationFilter, OperationSummary } from '../../../planning/runs/operations.ts';
+import { toSingleLineCell, cutToColumns } from '../../../planning/text/columns.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
 import { operationDisplayId, operationDurationText } from './show.ts';
@@ -116,7 +116,7 @@ async function list(
   filter: OperationFilter,
 ): Promise<OperationSummary[]> {
   await checkOperationType(filter.type);
-  const { listOperations } = await import('../../operations/operations.ts');
+  const { listOperations } = await import('../../../planning/runs/operations.ts');
   const known = await listOperations(session.client, filter);
   await warnOfUnservedVersions(session, output);
   const { all, state, outcome, since, until, limit } = filter;

@@ -5,7 +5,7 @@ import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
 import type { StepView } from '../../../domain/explain.ts';
 import { printableMessage } from '../../../domain/text/printable.ts';
-import type { OperationSummary } from '../../operations/operations.ts';
+import type { OperationSummary } from '../../../planning/runs/operations.ts';
 import type { OperationRecord } from '../../operations/records.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
 import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
@@ -52,7 +52,7 @@ async function show(
   name: string,
   options: ShowOptions,
 ): Promise<ExitCode> {
-  const { describeOperation } = await import('../../operations/operations.ts');
+  const { describeOperation } = await import('../../../planning/runs/operations.ts');
   const { withStoredOperationFallback } = await import('../../operations/history.ts');
   const { client } = session;
   const operation = await withStoredOperationFallback(session, name, describeOperation(client, name));

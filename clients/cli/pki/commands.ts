@@ -1,7 +1,7 @@
 /** `zonewright pki list` and `pki rotate`: show and replace a zone's CAs, keys and certificates. */
 import { Argument, Option } from 'commander';
 import { ROTATION_PHASES, ROTATION_TARGETS } from '../../../domain/pki/rotation-names.ts';
-import type { RotateOptions } from '../../requests/rotate-keys.ts';
+import type { RotateOptions } from '../../../planning/operations/rotate-keys.ts';
 import { commandAction, formatTable, type Output } from '../../terminal/output.ts';
 import type { ListedKey } from '../../zones/keys.ts';
 import type { CliCommand } from '../shared/command.ts';
@@ -29,7 +29,7 @@ export function addZoneKeyCommands(pki: CliCommand): void {
       .example('pki rotate zone03 --resume')
       .example('pki rotate zone03 all', 'Replace every CA and key'),
     async (sources, zone: string, targets: RotateOptions['targets'], options: RotateOptions) =>
-      (await import('../../requests/rotate-keys.ts')).prepareRotateKeys(sources, zone, {
+      (await import('../../../planning/operations/rotate-keys.ts')).prepareRotateKeys(sources, zone, {
         ...options,
         targets,
       }),
@@ -38,7 +38,7 @@ export function addZoneKeyCommands(pki: CliCommand): void {
 
 async function list(output: Output, name: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { findActiveZone } = await import('../../zones/find-zone.ts');
+  const { findActiveZone } = await import('../../../planning/zones/find-zone.ts');
   const { listZoneKeys } = await import('../../zones/keys.ts');
   const { rotationWarnings } = await import('../../../domain/pki/rotation.ts');
   const context = loadContext();

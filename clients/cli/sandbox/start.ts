@@ -9,7 +9,7 @@ import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { ToolProgress } from '../../../toolchain/index.ts';
 import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
-import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
+import type { LoadedZoneSpec } from '../../../planning/zones/read-spec.ts';
 import { quoteShellWord } from '../shell/invocation.ts';
 import type { Chapter } from './demo.ts';
 import type { DemoNarrator, DemoCommandRunner } from './narrator.ts';
@@ -75,7 +75,7 @@ async function start(
   const { DemoNarrator } = await import('./narrator.ts');
   const narrator = new DemoNarrator(output, { verbose, run });
   const { currentContextName, SANDBOX_CONTEXT_NAME } = await import('../../../connections/contexts.ts');
-  const { readZoneSpec } = await import('../../zones/read-spec.ts');
+  const { readZoneSpec } = await import('../../../planning/zones/read-spec.ts');
   const userContext = currentContextName();
   process.env['ZONEWRIGHT_CONTEXT'] = SANDBOX_CONTEXT_NAME;
   // Validate the file before anything starts.
@@ -145,7 +145,7 @@ async function runLightDemo(demo: Demo): Promise<ExitCode> {
 const summaryOf = ({ zone, domain, state, createdAt }: ZoneManifest) => ({ zone, domain, state, createdAt });
 
 async function showExistingZone(demo: Demo, manifest: ZoneManifest): Promise<ExitCode> {
-  const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
+  const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
   const { output } = demo;
   output.result(
     withDeprecatedStartFields({ format: 'start/1', zone: summaryOf(manifest) }),
@@ -158,7 +158,7 @@ async function showExistingZone(demo: Demo, manifest: ZoneManifest): Promise<Exi
 async function runDemo(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
   const { readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
-  const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
+  const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
   const { createDemoZone, demoZoneOf, fullChapters, indentLines } = await import('./demo.ts');
   narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
   const existing = await activeZone(read);
@@ -188,7 +188,7 @@ async function runChapters(
   chapters: readonly Chapter[],
 ): Promise<ExitCode> {
   const { output, narrator } = demo;
-  const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
+  const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
   const { demoZoneOf, runDemoOperations } = await import('./demo.ts');
   const { code, results, load } = await runDemoOperations(narrator, demoZoneOf(manifest), chapters);
   const success = demo.light ? 'every step went as planned' : 'every operation succeeded';
@@ -206,7 +206,7 @@ async function runChapters(
 
 async function hasDemoService({ zone }: ZoneManifest): Promise<boolean> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readZoneState } = await import('../../services/zone-state.ts');
+  const { readZoneState } = await import('../../../planning/services/zone-state.ts');
   const { DEMO_SERVICE } = await import('./demo.ts');
   return DEMO_SERVICE in (await readZoneState(loadContext(), zone)).recorded;
 }
@@ -322,7 +322,7 @@ async function prepareRecipe(
   const { prefetchRecipeTools, toolResolver } = await import('../shared/tools.ts');
   await prefetchRecipeTools(read, onToolProgress, signal);
   const { IMAGE_FEATURES } = await import('../../../domain/recipe.ts');
-  const { packRecipe } = await import('../../recipes/pack.ts');
+  const { packRecipe } = await import('../../../planning/recipes/pack.ts');
   signal.throwIfAborted();
   const began = performance.now();
   narrator.detail("  packing the image's recipe");
@@ -339,7 +339,7 @@ async function prepareRecipe(
 async function activeZone({ spec }: LoadedZoneSpec): Promise<ZoneManifest | undefined> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { readZoneManifest } = await import('../../zones/manifests.ts');
+  const { readZoneManifest } = await import('../../../planning/zones/manifests.ts');
   const { zoneName } = await import('../../../domain/zone/spec/zone-names.ts');
   const context = loadContext();
   const manifest = await withAws(context, (aws) =>

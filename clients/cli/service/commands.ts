@@ -1,8 +1,8 @@
 /** `zonewright service`: the commands that change a zone's services. The read-only ones are in `inspect.ts`. */
 import type { CliCommand } from '../shared/command.ts';
-import type { ApplyServicesOptions } from '../../requests/apply-services.ts';
-import type { RollFlags } from '../../requests/roll-options.ts';
-import type { RollingUpdateOptions } from '../../requests/rolling-service-update.ts';
+import type { ApplyServicesOptions } from '../../../planning/operations/apply-services.ts';
+import type { RollFlags } from '../../../planning/services/roll-options.ts';
+import type { RollingUpdateOptions } from '../../../planning/operations/rolling-service-update.ts';
 import { parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
 import type { OperationRequestBuilder } from '../shared/perform.ts';
 import { addReadOnlyServiceCommands } from './inspect.ts';
@@ -13,7 +13,12 @@ const apply: OperationRequestBuilder<[file: string, options: ApplyServicesOption
   sources,
   file,
   options,
-) => (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, options);
+) =>
+  (await import('../../../planning/operations/apply-services.ts')).prepareApplyServices(
+    sources,
+    file,
+    options,
+  );
 
 const withRollOptions = (command: CliCommand): CliCommand =>
   command
@@ -67,7 +72,7 @@ export function addServiceCommands(program: CliCommand): void {
     apply,
   );
 
-  const changes = () => import('../../requests/rolling-service-update.ts');
+  const changes = () => import('../../../planning/operations/rolling-service-update.ts');
   setStartOperationAction(
     'RollingServiceUpdate',
     rollCommand('roll')
@@ -123,7 +128,12 @@ export function addServiceCommands(program: CliCommand): void {
       .description('stop and remove a service; "service rollback" restores it')
       .example('service rm zone03 web'),
     async (sources, zone: string, name: string, options: RollFlags) =>
-      (await import('../../requests/apply-services.ts')).prepareServiceRemoval(sources, zone, name, options),
+      (await import('../../../planning/operations/apply-services.ts')).prepareServiceRemoval(
+        sources,
+        zone,
+        name,
+        options,
+      ),
   );
 
   addReadOnlyServiceCommands(service);

@@ -4,7 +4,7 @@ import { loadContext } from '../../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { coreServices } from '../../../domain/services/spec/core.ts';
 import type { Output } from '../../terminal/output.ts';
-import { findZone } from '../../zones/find-zone.ts';
+import { findZone } from '../../../planning/zones/find-zone.ts';
 
 export async function printCoreServices(output: Output, name: string): Promise<void> {
   const { zone, spec, facts } = await findZone(name, loadContext());

@@ -16,7 +16,8 @@ export function addPkiCommands(program: CliCommand): void {
     .example('pki convert examples/pki-catalog.yaml')
     .action(
       commandAction(async (output, file: string) => {
-        const { renderConvertedCatalog, readPkiCatalogs } = await import('../../services/read-catalogs.ts');
+        const { renderConvertedCatalog, readPkiCatalogs } =
+          await import('../../../planning/services/read-catalogs.ts');
         const converted = await readPkiCatalogs(file);
         output.result({ format: 'converted-catalog/1', converted }, renderConvertedCatalog(converted));
       }),

@@ -7,9 +7,9 @@ import type {
   RouterReport,
   ServiceRoute,
 } from '../../../domain/discovery/values.ts';
-import { readZoneState } from '../../services/zone-state.ts';
+import { readZoneState } from '../../../planning/services/zone-state.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
-import { queryServiceDiscoveryState } from '../../zones/inspect.ts';
+import { queryServiceDiscoveryState } from '../../../planning/zones/inspect.ts';
 import { routeWeights } from '../../../domain/discovery/layout.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>

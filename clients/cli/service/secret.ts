@@ -37,7 +37,7 @@ export function addSecretCommands(program: CliCommand): void {
 async function set(output: Output, name: string, { file }: { readonly file?: string }): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readSecretValue } = await import('../../secrets/read-value.ts');
-  const { setSecret } = await import('../../secrets/store.ts');
+  const { setSecret } = await import('../../../planning/secrets/store.ts');
   const { currentUserIdentity } = await import('../../operations/actor.ts');
   const context = loadContext();
   const { version, setAt, setBy } = await setSecret(
@@ -54,7 +54,7 @@ async function set(output: Output, name: string, { file }: { readonly file?: str
 
 async function list(output: Output): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readSecrets, listSecretNames } = await import('../../secrets/store.ts');
+  const { readSecrets, listSecretNames } = await import('../../../planning/secrets/store.ts');
   const { findSecretConsumers } = await import('../../secrets/users.ts');
   const context = loadContext();
   const [stored, users] = [
@@ -81,7 +81,7 @@ async function list(output: Output): Promise<void> {
 async function remove(output: Output, name: string, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { assertSecretUnused } = await import('../../secrets/users.ts');
-  const { removeSecret } = await import('../../secrets/store.ts');
+  const { removeSecret } = await import('../../../planning/secrets/store.ts');
   const { confirm } = await import('../../terminal/confirm.ts');
   const context = loadContext();
   await assertSecretUnused(context, name);

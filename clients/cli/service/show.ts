@@ -5,9 +5,9 @@ import { formatServiceInstanceRange, type InstanceState } from '../../../domain/
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { secretMountPath } from '../../../domain/services/spec/secrets.ts';
 import { serviceUrls } from '../../../domain/services/state/urls.ts';
-import { requireService, readZoneState } from '../../services/zone-state.ts';
+import { requireService, readZoneState } from '../../../planning/services/zone-state.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
-import { queryServiceInstances } from '../../zones/inspect.ts';
+import { queryServiceInstances } from '../../../planning/zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {

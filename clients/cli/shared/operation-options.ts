@@ -2,8 +2,8 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from './command.ts';
 import { YEAR } from '../../../domain/durations.ts';
-import { parsePositiveDurationMs, parseDurationOrZeroMs } from '../../duration.ts';
-import { START_OPTIONS } from '../../requests/start-options.ts';
+import { parsePositiveDurationMs, parseDurationOrZeroMs } from '../../../planning/input/duration.ts';
+import { START_OPTIONS } from '../../operations/start-options.ts';
 import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 
 export interface StartOptions extends CadenceOptions {

@@ -4,12 +4,12 @@ import { loadContext, type ZonewrightContext } from '../../../connections/contex
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { cadenceText, type Cadence } from '../../../domain/schedules.ts';
 import { currentUserIdentity } from '../../operations/actor.ts';
-import type { OperationRequest } from '../../requests/request.ts';
-import type { RequestDependencies } from '../../requests/sources.ts';
-import { parseStartOptions } from '../../requests/start-options.ts';
+import type { OperationRequest } from '../../../planning/request.ts';
+import type { RequestDependencies } from '../../../planning/sources.ts';
+import { parseStartOptions } from '../../operations/start-options.ts';
 import { cadenceFromOptions } from '../../schedules/cadence-options.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
-import { deprecatedNodeJoinFields, deprecatedScheduleFields } from '../../terminal/deprecated-fields.ts';
+import { deprecatedNodeJoinFields, deprecatedScheduleFields } from '../../../planning/compat/json-fields.ts';
 import type { Output } from '../../terminal/output.ts';
 import { approvePlans, startAndFollowOperation, type CliInvocation } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';

@@ -1,10 +1,10 @@
 /** Obtains the tools that recipes refer to by name. */
 import type { ToolProgress, ToolName } from '../../../toolchain/index.ts';
 import { imagePlatform } from '../../../toolchain/platform.ts';
-import { AGENTS, loadToolchain, toolNames } from '../../recipes/tools.ts';
-import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
+import { AGENTS, loadToolchain, toolNames } from '../../../planning/recipes/tools.ts';
+import type { LoadedZoneSpec } from '../../../planning/zones/read-spec.ts';
 
-export { toolResolver } from '../../recipes/tools.ts';
+export { toolResolver } from '../../../planning/recipes/tools.ts';
 
 /** Obtains the tools of a zone's image concurrently, so that its bake finds them in the cache. */
 export async function prefetchRecipeTools(
@@ -13,7 +13,7 @@ export async function prefetchRecipeTools(
   signal?: AbortSignal,
 ): Promise<void> {
   if (recipeFolder === undefined) return;
-  const { readRecipe } = await import('../../recipes/read-recipe.ts');
+  const { readRecipe } = await import('../../../planning/recipes/read-recipe.ts');
   const { obtainAllTools } = await loadToolchain();
   const kubernetes = spec.kubernetes.version;
   const { recipe } = await readRecipe(recipeFolder, { toolNames, kubernetes });

@@ -190,7 +190,7 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   zone: async () => {
     const { withAws } = await import('../../../connections/aws.ts');
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { listZoneManifests } = await import('../../zones/manifests.ts');
+    const { listZoneManifests } = await import('../../../planning/zones/manifests.ts');
     const context = loadContext();
     // A warning would garble the shell's completion.
     const manifests = await withAws(context, (aws) =>
@@ -199,22 +199,22 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
     return manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
   },
   node: async ({ zone = '' }) => {
-    const { findZone } = await import('../../zones/find-zone.ts');
+    const { findZone } = await import('../../../planning/zones/find-zone.ts');
     const { machineNames } = await import('../../../domain/zone/state/manifest.ts');
     return machineNames(await findZone(zone));
   },
   service: async ({ zone }) => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { readZoneState } = await import('../../services/zone-state.ts');
+    const { readZoneState } = await import('../../../planning/services/zone-state.ts');
     return Object.keys((await readZoneState(loadContext(), zone)).recorded);
   },
   secret: async () => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    return (await import('../../secrets/store.ts')).listSecretNames(loadContext());
+    return (await import('../../../planning/secrets/store.ts')).listSecretNames(loadContext());
   },
   backup: async ({ zone = '' }) => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { listZoneBackups } = await import('../../etcd/backups.ts');
+    const { listZoneBackups } = await import('../../../planning/etcd/backups.ts');
     return (await listZoneBackups(loadContext(), zone)).map(({ backup }) => backup);
   },
   operation: async () => (await openOperations()).map(operationDisplayId),
@@ -223,13 +223,13 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   /** Like `operation`, but includes finished operations. */
   run: async () => (await operations({ all: true })).map(operationDisplayId),
   schedule: async () => {
-    const { listSchedules } = await import('../../operations/read-schedules.ts');
+    const { listSchedules } = await import('../../../planning/runs/read-schedules.ts');
     return (await withTemporal(({ client }) => listSchedules(client))).map(({ id }) => id);
   },
 };
 
 async function operations(filter: { readonly all?: boolean }) {
-  const { listOperations } = await import('../../operations/operations.ts');
+  const { listOperations } = await import('../../../planning/runs/operations.ts');
   return withTemporal(({ client }) => listOperations(client, { ...filter, limit: 100 }));
 }
 const openOperations = () => operations({});

@@ -64,7 +64,7 @@ function nodePort(text: string) {
 }
 
 async function kubeconfig(output: Output, zone: string, { merge }: { merge?: true }): Promise<void> {
-  const { findZone } = await import('../../zones/find-zone.ts');
+  const { findZone } = await import('../../../planning/zones/find-zone.ts');
   const config = await import('../../access/kubeconfig.ts');
   const { requestZoneCredentials } = await import('../../access/credentials.ts');
   const manifest = await findZone(zone);

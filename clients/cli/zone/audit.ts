@@ -36,7 +36,7 @@ async function printAuditLog(output: Output, name: string, options: AuditOptions
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readAuditLog } = await import('../../zones/audit-log.ts');
-  const { findZone } = await import('../../zones/find-zone.ts');
+  const { findZone } = await import('../../../planning/zones/find-zone.ts');
   const context = loadContext();
   const { zone, spec } = await findZone(name, context);
   const { since = HOUR, user, grep = '' } = options;

@@ -1,8 +1,8 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
 import type { CliCommand } from '../shared/command.ts';
-import type { HostScriptOptions } from '../../requests/host-script.ts';
-import type { UpdateOptions } from '../../requests/update-zone.ts';
-import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
+import type { HostScriptOptions } from '../../hosts/host-script.ts';
+import type { UpdateOptions } from '../../../planning/operations/update-zone.ts';
+import type { UpgradeOptions } from '../../../planning/operations/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
 import { addZoneAuditCommand } from './audit.ts';
@@ -31,8 +31,12 @@ export function addZoneCommands(program: CliCommand): void {
     { fromBackup },
   ) =>
     fromBackup === undefined
-      ? (await import('../../requests/create-zone.ts')).prepareCreateZone(sources, file)
-      : (await import('../../requests/recover-zone.ts')).prepareRecoverZone(sources, file, fromBackup);
+      ? (await import('../../../planning/operations/create-zone.ts')).prepareCreateZone(sources, file)
+      : (await import('../../../planning/operations/recover-zone.ts')).prepareRecoverZone(
+          sources,
+          file,
+          fromBackup,
+        );
 
   setPrintPlanAction(
     CREATE_TYPES,
@@ -76,7 +80,7 @@ export function addZoneCommands(program: CliCommand): void {
       )
       .example('zone genesis-script zone.yaml --address 192.168.10.5'),
     async (sources, file: string, options: HostScriptOptions) =>
-      (await import('../../requests/genesis-script.ts')).prepareGenesisScript(sources, file, options),
+      (await import('../../hosts/genesis-script.ts')).prepareGenesisScript(sources, file, options),
   );
 
   zone
@@ -128,7 +132,7 @@ export function addZoneCommands(program: CliCommand): void {
       .example('zone update zone.yaml --image', 'Apply the changes and move to a new image')
       .example('zone update zone.yaml --zone-proxy', 'Follow the zone proxy to a new address or CA'),
     async (sources, file: string, options: UpdateOptions) =>
-      (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, options),
+      (await import('../../../planning/operations/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
 
   setStartOperationAction(
@@ -139,7 +143,7 @@ export function addZoneCommands(program: CliCommand): void {
       .description('destroy a zone and verify that none of its resources remain')
       .example('zone destroy zone03'),
     async (sources, name: string) =>
-      (await import('../../requests/destroy-zone.ts')).prepareDestroyZone(sources, name),
+      (await import('../../../planning/operations/destroy-zone.ts')).prepareDestroyZone(sources, name),
   );
 
   setStartOperationAction(
@@ -160,7 +164,11 @@ export function addZoneCommands(program: CliCommand): void {
       .example('zone promote zone04 --share 10', 'Send 10% of the traffic to zone04')
       .example('zone promote zone04', 'Send all traffic to zone04'),
     async (sources, name: string, options: { readonly withdraw?: boolean; readonly share?: number }) =>
-      (await import('../../requests/promote-zone.ts')).preparePromoteZone(sources, name, options),
+      (await import('../../../planning/operations/promote-zone.ts')).preparePromoteZone(
+        sources,
+        name,
+        options,
+      ),
   );
 
   setStartOperationAction(
@@ -171,7 +179,7 @@ export function addZoneCommands(program: CliCommand): void {
       .description('delete a zone whose zone manifest is lost, finding its AWS resources by their tags')
       .example('zone wipe zone03 --plan', 'List what would be deleted'),
     async (sources, name: string) =>
-      (await import('../../requests/wipe-zone.ts')).prepareWipeZone(sources, name),
+      (await import('../../../planning/operations/wipe-zone.ts')).prepareWipeZone(sources, name),
   );
   addDelegationCommand(zone);
   addUpgradeCommand(zone);
@@ -193,7 +201,7 @@ const addAdoptCommand = (zone: CliCommand): CliCommand =>
       .description("take over an existing zone after Temporal's data was lost or replaced")
       .example('zone adopt zone03 --plan', 'Show what remains of the zone'),
     async (sources, name: string, options: { readonly remove?: true }) =>
-      (await import('../../requests/adopt-zone.ts')).prepareAdoptZone(sources, name, options),
+      (await import('../../../planning/operations/adopt-zone.ts')).prepareAdoptZone(sources, name, options),
   );
 
 function addUpgradeCommand(zone: CliCommand): void {
@@ -223,7 +231,11 @@ function addUpgradeCommand(zone: CliCommand): void {
       )
       .example('zone upgrade zone03 --file zone04.yaml --soak 1h'),
     async (sources, name: string, options: UpgradeOptions) =>
-      (await import('../../requests/upgrade-zone.ts')).prepareUpgradeZone(sources, name, options),
+      (await import('../../../planning/operations/upgrade-zone.ts')).prepareUpgradeZone(
+        sources,
+        name,
+        options,
+      ),
   );
 }
 
@@ -237,7 +249,7 @@ const addDelegationCommand = (zone: CliCommand): void =>
 async function printDelegations(output: Output): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { listDelegations } = await import('../../zones/naming.ts');
+  const { listDelegations } = await import('../../../planning/zones/naming.ts');
   const { zoneFileLines } = await import('../../../domain/resources/dns-records.ts');
   const context = loadContext();
   const document = await withAws(context, (aws) => listDelegations(context, aws));

@@ -32,13 +32,13 @@ export function addHealthCommands(zone: CliCommand): void {
       .example('zone drift zone03')
       .example('zone drift zone03 --every 24h', 'Check once a day'),
     async (sources, name: string) =>
-      (await import('../../requests/check-drift.ts')).prepareCheckDrift(sources, name),
+      (await import('../../../planning/operations/check-drift.ts')).prepareCheckDrift(sources, name),
   );
 }
 
 async function health(output: Output, name: string): Promise<ExitCode> {
-  const { findActiveZone } = await import('../../zones/find-zone.ts');
-  const { queryZoneHealth } = await import('../../zones/inspect.ts');
+  const { findActiveZone } = await import('../../../planning/zones/find-zone.ts');
+  const { queryZoneHealth } = await import('../../../planning/zones/inspect.ts');
   const { tryListMachineSoftwareVersions } = await import('../../overview/zone.ts');
   const { BestEffortReader } = await import('../../overview/partial-reader.ts');
   const { machineReleaseTableLines } = await import('../../terminal/releases.ts');

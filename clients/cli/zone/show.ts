@@ -6,9 +6,9 @@ import { readZoneOverview } from '../../overview/zone.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
 import { formatZoneOverview } from '../../terminal/zone.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
-import { readEnvironmentRecord } from '../../zones/environment.ts';
-import { findZone } from '../../zones/find-zone.ts';
-import { listZoneManifests } from '../../zones/manifests.ts';
+import { readEnvironmentRecord } from '../../../planning/zones/environment.ts';
+import { findZone } from '../../../planning/zones/find-zone.ts';
+import { listZoneManifests } from '../../../planning/zones/manifests.ts';
 
 export interface ZoneShowOptions {
   readonly parts?: boolean;

@@ -37,8 +37,9 @@ export function addWatchCommand(zone: CliCommand): void {
 async function watch(output: Output, name: string, { after, most, end }: Options): Promise<void> {
   const { parse } = await import('../../../domain/input/parse.ts');
   const { autoReplaceRulesSchema } = await import('../../../domain/zone/operations/watch.ts');
-  const { findActiveZone, findZone } = await import('../../zones/find-zone.ts');
-  const { startZoneWatch, stopZoneWatch, autoReplaceRulesText } = await import('../../zones/watch.ts');
+  const { findActiveZone, findZone } = await import('../../../planning/zones/find-zone.ts');
+  const { startZoneWatch, stopZoneWatch, autoReplaceRulesText } =
+    await import('../../../planning/zones/watch.ts');
   const { currentUserIdentity } = await import('../../operations/actor.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');

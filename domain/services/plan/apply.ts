@@ -1,4 +1,4 @@
-import { rewordForDisplay } from '../../display-text.ts';
+import { rewordForDisplay } from '../../compat/display-text.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
   buildChangeRequest,
@@ -12,7 +12,7 @@ import {
 import { specDifferenceLines } from './difference.ts';
 import { routingClaimsByService, assertNamesAndPortsFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
-import { pendingEffectsNote, type FormerlyIgnoredChoice } from '../spec/formerly-ignored.ts';
+import { pendingEffectsNote, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
 import type { ZoneState } from './zone-state.ts';
 import { formatServiceInstanceRange } from '../state/instances.ts';
 import { placementNodesText } from './placement.ts';

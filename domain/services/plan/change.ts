@@ -9,9 +9,9 @@ import {
   type HealthCheck,
   type ServiceDefinition,
 } from '../kubernetes/shape.ts';
-import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
+import { assertNoMachineImpersonation } from '../../compat/deprecated-services.ts';
 import { withDockerOptionsAsAttributes } from '../spec/docker-options.ts';
-import { NEW_EFFECTS_NOTE, specInEffect, withoutFormerlyIgnored } from '../spec/formerly-ignored.ts';
+import { NEW_EFFECTS_NOTE, specInEffect, withoutFormerlyIgnored } from '../../compat/formerly-ignored.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
 import {

@@ -1,5 +1,5 @@
 /** Compares two specifications of a service. */
-import { rewordForDisplay } from '../../display-text.ts';
+import { rewordForDisplay } from '../../compat/display-text.ts';
 import { isEqualJson } from '../../hash.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';

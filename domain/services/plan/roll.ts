@@ -12,7 +12,7 @@ import {
   type RolloutSettings,
 } from './rollout-settings.ts';
 import { withDockerOptionsAsAttributes } from '../spec/docker-options.ts';
-import { specInEffect, type FormerlyIgnoredChoice } from '../spec/formerly-ignored.ts';
+import { specInEffect, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
 import { formatServiceCredential } from '../spec/credentials.ts';
 import { assertNoServiceCredentials } from '../kubernetes/node-mounts.ts';
 import { formatServiceInstanceRange } from '../state/instances.ts';

@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { controlOperation } from '../../../clients/operations/controls.ts';
-import { listOperations } from '../../../clients/operations/operations.ts';
+import { listOperations } from '../../../planning/runs/operations.ts';
 
 const POLL_MS = 1_000;
 const REFUSAL = /\b(\w+LimitExceeded|ExpiredToken)\b(?=.*, then try again\.)/;

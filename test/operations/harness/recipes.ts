@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
-import { findVerifiedImage } from '../../../clients/images/catalog.ts';
+import { findVerifiedImage } from '../../../planning/images/catalog.ts';
 import {
   prepareBakeRequest,
   uploadBakeRecipe,
   type BakeRequest,
-} from '../../../clients/images/request-bake.ts';
+} from '../../../planning/images/request-bake.ts';
 import { toolResolver } from '../../../clients/cli/shared/tools.ts';
 import { bakeId } from '../../../domain/image/bake.ts';
 import { SANDBOX_KUBERNETES } from '../../../toolchain/index.ts';

@@ -1,6 +1,6 @@
 /** Steps that apply, roll and remove a service. */
-import { readZoneState } from '../../../clients/services/zone-state.ts';
-import { uploadServicesSpec } from '../../../clients/services/send-services.ts';
+import { readZoneState } from '../../../planning/services/zone-state.ts';
+import { uploadServicesSpec } from '../../../planning/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
 import { planApply } from '../../../domain/services/plan/apply.ts';
 import { planRoll, rollOptionsSchema } from '../../../domain/services/plan/roll.ts';

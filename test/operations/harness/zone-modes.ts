@@ -1,6 +1,6 @@
 /** The ways in which `test/zone/disturbed.test.ts` disturbs operations on an existing zone. */
 import assert from 'node:assert/strict';
-import { updateZoneBackupRetention } from '../../../clients/etcd/backups.ts';
+import { updateZoneBackupRetention } from '../../../planning/etcd/backups.ts';
 import { withRetentionRules } from '../../../domain/etcd/retention-record.ts';
 import { bringSandboxUp } from '../../../sandbox/up.ts';
 import { sharedZone, ZONE } from '../../zone/shared-zone.ts';

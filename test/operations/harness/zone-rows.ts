@@ -1,10 +1,10 @@
 /** Sequences of operations on an existing zone. Each sequence returns the zone to its initial state. */
 import { withAws } from '../../../connections/aws.ts';
-import { listBackups } from '../../../clients/etcd/backups.ts';
-import { queryObjectRestorePlan } from '../../../clients/requests/restore-objects.ts';
-import { readZoneStateForManifest } from '../../../clients/services/zone-state.ts';
-import { listRecordSets } from '../../../clients/zones/environment.ts';
-import { queryAdoptionPlan } from '../../../clients/zones/inspect.ts';
+import { listBackups } from '../../../planning/etcd/backups.ts';
+import { queryObjectRestorePlan } from '../../../planning/operations/restore-objects.ts';
+import { readZoneStateForManifest } from '../../../planning/services/zone-state.ts';
+import { listRecordSets } from '../../../planning/zones/environment.ts';
+import { queryAdoptionPlan } from '../../../planning/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { planMigration } from '../../../domain/zone/operations/migrate.ts';

@@ -1,6 +1,6 @@
 /** Helpers that start operations on an existing zone. */
 import { withAws } from '../../../connections/aws.ts';
-import { readZoneManifest } from '../../../clients/zones/manifests.ts';
+import { readZoneManifest } from '../../../planning/zones/manifests.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { Laboratory } from './laboratory.ts';

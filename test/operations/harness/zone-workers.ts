@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
+import { bundleAgents } from '../../../planning/recipes/bundle-agents.ts';
 import { MACHINE_CONFIG_PATH, type MachineConfig } from '../../../domain/machine-config.ts';
 import { machineDiskPaths, machinesFolder } from '../../../sandbox/machines/disk.ts';
 import { containerInitPid } from '../../../sandbox/machines/processes.ts';

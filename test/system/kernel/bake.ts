@@ -1,9 +1,9 @@
 /** Bakes the built-in recipe as on EC2: a builder boots from the disk, runs its user data and powers off. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
-import { packRecipe } from '../../../clients/recipes/pack.ts';
-import { uploadRecipe } from '../../../clients/recipes/upload.ts';
+import { bundleAgents } from '../../../planning/recipes/bundle-agents.ts';
+import { packRecipe } from '../../../planning/recipes/pack.ts';
+import { uploadRecipe } from '../../../planning/recipes/upload.ts';
 import { bakeResultKey } from '../../../domain/image/archive.ts';
 import { bakeResultSchema } from '../../../domain/image/bake.ts';
 import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';

@@ -1,0 +1,93 @@
+import { withAws } from '../../connections/aws.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
+import { HOUR } from '../../domain/durations.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { externalHostSchema } from '../../domain/hosts.ts';
+import { joinSteps, planJoin } from '../../domain/zone/operations/join.ts';
+import { zoneOverview } from '../../domain/zone/state/manifest.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { formatTable } from '../terminal/output.ts';
+import { findActiveZone } from '../../planning/zones/find-zone.ts';
+import { assertVersionSkew } from '../../planning/zones/skew.ts';
+import { assertBordersSupportOperation, assertZoneImageUsable } from '../../planning/zones/releases.ts';
+import {
+  downloadRecipe,
+  findRecipe,
+  newInvitation,
+  readKubernetesCa,
+  validateScriptOptions,
+  writeScript,
+  type HostScriptOptions,
+} from './host-script.ts';
+import { formatNodeJoinResult } from '../../planning/operations/node-join.ts';
+import { operationRequest, type OperationRequest } from '../../planning/request.ts';
+import type { RequestDependencies } from '../../planning/sources.ts';
+
+export interface JoinScriptOptions extends HostScriptOptions {
+  readonly via?: string;
+  readonly machine?: string;
+}
+
+/** Plans the join of a non-EC2 host. Starting the request writes the script to run on it. @throws {InvalidInput} */
+export async function prepareJoinScript(
+  { context, progress }: RequestDependencies,
+  zone: string,
+  { address, via, out, machine, expires = HOUR / 2 }: JoinScriptOptions,
+): Promise<OperationRequest<'NodeJoin'>> {
+  const { token, ...invited } = newInvitation(expires);
+  const host = parse(externalHostSchema, { ...invited, address, via }, 'the options');
+  const manifest = await findActiveZone(zone, context);
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeJoin' });
+  const request = { role: 'worker', machine, host } as const;
+  const plan = planJoin(manifest, request, nodeUserData);
+  const { name, podCidr } = plan.machine;
+  const folder = out ?? `join-${plan.zone}-${name}`;
+  validateScriptOptions(folder, expires);
+  await assertZoneImageUsable(context, manifest);
+  await withAws(context, (aws) => assertVersionSkew(aws, manifest, [plan]));
+  const recipe = await withAws(context, (aws) => findRecipe(aws, context.store.bucket, manifest));
+  return operationRequest({
+    type: 'NodeJoin',
+    id: `join-${plan.zone}-${name}`,
+    question: `Join the host at ${address} to ${plan.domain} as ${name}?`,
+    plan: [
+      `the host at ${address} joins ${plan.domain} as ${name}; its own network must route ${podCidr} to it`,
+      ...(host.via.startsWith('vgw-')
+        ? [
+            "warning: a virtual private gateway delivers only to the VPC's own addresses, so the host and its pods cannot reach pods in EC2; use a transit gateway or a network interface",
+          ]
+        : []),
+      `other changes to ${plan.zone} wait for this join, until ${formatTime(host.expiresAt)} at the latest`,
+      formatTable(
+        ['step', 'kind', 'does'],
+        plan.steps.map(({ step, kind, summary }) => [step, kind, rewordForDisplay(summary)]),
+      ),
+    ].join('\n'),
+    document: plan,
+    hash: plan.hash,
+    input: {
+      ...request,
+      machine: name,
+      zone: plan.zone,
+      environment: plan.environment,
+      bucket: context.store.bucket,
+    },
+    provide: async () => {
+      const { layout } = joinSteps(zoneOverview(manifest), request, nodeUserData);
+      await withAws(context, async (aws) => {
+        const authority = await readKubernetesCa(aws, layout);
+        if (authority === undefined)
+          throw new ZonewrightError(
+            'Conflict',
+            `Cannot write a join script for "${plan.zone}": its Kubernetes CA certificate is missing from the zone store`,
+          );
+        await downloadRecipe(aws, recipe, folder);
+        await writeScript(folder, layout, plan.machine, { recipe, authority, token });
+      });
+      progress(`copy "${folder}" to the host, and run "./join" in it as root`);
+    },
+    done: formatNodeJoinResult,
+  });
+}

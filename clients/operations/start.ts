@@ -1,0 +1,85 @@
+import { WorkflowExecutionAlreadyStartedError, type Client, type WorkflowHandle } from '@temporalio/client';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { trySign } from '../../connections/proofs.ts';
+import { startSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
+import { operations, type OperationType } from '../../domain/operations.ts';
+import { STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { escapeMarkdown } from '../../domain/text/markdown.ts';
+import { formatUserIdentity, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
+import { planTextForApprover, type DescribedPlan } from '../../planning/plan-text.ts';
+import type { Requester } from './start-options.ts';
+
+/** A longer plan is not passed on to the approver, because the memo is part of every list of operations. */
+const LONGEST_PLAN_IN_MEMO = 30_000;
+
+interface Start extends DescribedPlan {
+  readonly type: OperationType;
+  readonly id: string;
+  readonly hash: string;
+  readonly input: object;
+}
+
+/**
+ * Starts an operation's workflow. Starting it approves the plan, unless `--ask` defers the approval. Under an
+ * approval policy, the input is signed with the user's AWS identity.
+ *
+ * @throws {ClientError} if an operation with this id is already running, unless its type reuses the running workflow
+ */
+export async function startWorkflow(
+  client: Client,
+  start: Start,
+  requester: Requester,
+  requestId?: string,
+): Promise<WorkflowHandle> {
+  const { type, id, hash, input } = start;
+  const { approval, again, summary } = operations[type];
+  if (!approval && 'approvedPlan' in requester) {
+    throw new ClientError(EXIT.usage, `Cannot use --ask with "${id}": ${type} needs no approval`);
+  }
+  const unsigned = {
+    ...input,
+    ...(approval ? { approvedPlan: hash } : {}),
+    ...withRedactedReason(requester),
+  };
+  const { proof } = await trySign(client, startSubject({ workflowId: id, type }, unsigned));
+  const mayAsk = approval && (proof !== undefined || 'approvedPlan' in requester);
+  const plan = mayAsk ? planTextForApprover(start) : undefined;
+  const memo = {
+    ...(plan === undefined || plan.length > LONGEST_PLAN_IN_MEMO ? {} : { [STARTERS_PLAN_MEMO]: plan }),
+    ...(requestId === undefined ? {} : { request: requestId }),
+    // The operation sets this too, but a control can be sent before a worker has run it.
+    ...(proof === undefined ? {} : { [WANTS_PROOFS_MEMO]: true }),
+  };
+  try {
+    return await client.workflow.start(type, {
+      taskQueue: TASK_QUEUES.workflows,
+      workflowId: id,
+      // Set these at the start, so that `op list --zone` and `--actor` find the operation before a worker runs it.
+      searchAttributes: {
+        [SEARCH_ATTRIBUTES.actor]: [requester.actor],
+        ...('zone' in input && typeof input.zone === 'string' && { [SEARCH_ATTRIBUTES.zone]: [input.zone] }),
+      },
+      workflowIdConflictPolicy: again === 'shares' ? 'USE_EXISTING' : 'FAIL',
+      // Shown in the Temporal UI next to the history.
+      staticSummary: summary,
+      staticDetails: detailsOf(requester),
+      ...(Object.keys(memo).length === 0 ? {} : { memo }),
+      args: [proof === undefined ? unsigned : { ...unsigned, proof }],
+    });
+  } catch (error) {
+    if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot start "${id}": an operation with this id is already running`,
+      {
+        expectation: `no running operation with this id; inspect it with "zonewright op show ${id}"`,
+      },
+    );
+  }
+}
+
+/** Who started the operation and why, as Markdown. */
+const detailsOf = (requester: Requester): string =>
+  escapeMarkdown(`started by ${formatUserIdentity(requester)}${reasonSuffix(requester.reason)}`);

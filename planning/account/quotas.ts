@@ -1,0 +1,156 @@
+/** Checks that planned resources fit into the account's service quotas. */
+import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { getServiceQuota, type QuotaName } from '../../connections/service-quotas.ts';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { collectPages } from '../../domain/pagination.ts';
+import type { PlannedStep } from '../../domain/plan.ts';
+
+type Aws = Pick<AwsClients, 'ec2' | 'sts'>;
+type Place = Pick<ZonewrightContext, 'aws'>;
+
+export interface QuotaNeeds {
+  readonly vpcs: number;
+  readonly addresses: number;
+  /** One entry per machine that will run concurrently. */
+  readonly instanceTypes: readonly string[];
+  /** Existing and additional worker nodes of the zone. Each needs a route in every route table. */
+  readonly workers?: { readonly there: number; readonly more: number };
+}
+
+/** The quota that even the smallest zone needs, for checks that have no plan with exact numbers. */
+export const MINIMUM_QUOTA_NEEDS: QuotaNeeds = { vpcs: 1, addresses: 1, instanceTypes: [] };
+
+const workersIn = (parts: readonly Pick<PlannedStep, 'kind'>[]): number =>
+  parts.filter(({ kind }) => kind === 'node-admission').length;
+
+/** Computes how much of each quota the planned steps need. @param made the resources that the zone already has */
+export const quotaNeedsOf = (
+  steps: readonly PlannedStep[],
+  made: readonly Pick<PlannedStep, 'kind'>[] = [],
+): QuotaNeeds => ({
+  workers: { there: workersIn(made), more: workersIn(steps) },
+  vpcs: steps.filter(({ kind }) => kind === 'vpc').length,
+  addresses: steps.filter(({ kind }) => kind === 'elastic-ip').length,
+  instanceTypes: steps.flatMap(({ kind, plan }) =>
+    kind === 'instance' ? [String((plan as { readonly instanceType?: unknown }).instanceType)] : [],
+  ),
+});
+
+/** Number of routes in each route table besides those of worker nodes: the default route and the S3 endpoint. */
+const OTHER_ROUTES = 2;
+
+/** The standard instance families, which share one vCPU quota. Other families have their own quotas. */
+const STANDARD = /^[acdhimrtz]\d/;
+
+// https://docs.aws.amazon.com/general/latest/gr/ec2-service.html, …/vpc-service.html
+const QUOTAS = {
+  vpcs: { ServiceCode: 'vpc', QuotaCode: 'L-F678F1CE', what: 'VPCs' },
+  addresses: { ServiceCode: 'ec2', QuotaCode: 'L-0263D0A3', what: 'Elastic IP addresses' },
+  vCpus: { ServiceCode: 'ec2', QuotaCode: 'L-1216C47A', what: 'vCPUs of standard on-demand instances' },
+  routes: { ServiceCode: 'vpc', QuotaCode: 'L-93826ACB', what: 'routes in a route table' },
+} as const satisfies Record<string, QuotaName & { readonly what: string }>;
+
+/** The account's usage of one quota. */
+export interface QuotaUsage {
+  /** What the quota limits, e.g. `VPCs`. */
+  readonly what: string;
+  readonly quotaCode: string;
+  readonly used: number;
+  readonly needed: number;
+  readonly most: number;
+}
+
+/** Lists the quotas that would be exceeded. @throws {Error} if the quotas cannot be read */
+export const quotaIssues = async (aws: Aws, place: Place, needs: QuotaNeeds): Promise<InputIssue[]> =>
+  issuesOf(await quotaUses(aws, place, needs));
+
+const issuesOf = (uses: readonly QuotaUsage[]): InputIssue[] =>
+  uses
+    .filter(({ used, needed, most }) => used + needed > most)
+    .map(({ what, quotaCode, used, needed, most }) => ({
+      path: `quota of ${what}`,
+      value: most,
+      expected: `a quota of at least ${used + needed}, because ${used} are already in use: request an increase in Service Quotas (${quotaCode}), or remove what is no longer needed`,
+    }));
+
+async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
+  const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2Sdk();
+  const vpcs = collectPages(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
+  const [{ length: vpcCount }, { Addresses = [] }, vCpus] = await Promise.all([
+    vpcs,
+    aws.ec2.send(new DescribeAddressesCommand({})),
+    countVCpus(aws, needs.instanceTypes),
+  ]);
+  // Addresses that AWS manages, such as a load balancer's, do not count against the quota.
+  const ownAddresses = Addresses.filter(({ ServiceManaged }) => ServiceManaged === undefined);
+  const counted = {
+    vpcs: { used: vpcCount, needed: needs.vpcs },
+    addresses: { used: ownAddresses.length, needed: needs.addresses },
+    vCpus,
+    routes: { used: OTHER_ROUTES + (needs.workers?.there ?? 0), needed: needs.workers?.more ?? 0 },
+  };
+  const names = ['vpcs', 'addresses', 'vCpus', 'routes'] as const;
+  const uses = names
+    .filter((name) => counted[name].needed > 0)
+    .map(async (name): Promise<QuotaUsage> => {
+      const { what, ServiceCode, QuotaCode } = QUOTAS[name];
+      const most = await getServiceQuota(aws, place, { ServiceCode, QuotaCode });
+      return { what, quotaCode: QuotaCode, ...counted[name], most };
+    });
+  return Promise.all(uses);
+}
+
+/**
+ * Checks that the needed resources fit the account's quotas, and returns the usage. The check is skipped if Service
+ * Quotas denies access, throttles or is down; EC2 still enforces the quotas.
+ *
+ * @throws {InvalidInput} listing the quotas that would be exceeded
+ */
+export async function assertWithinQuotas(
+  aws: Aws,
+  place: Place,
+  what: string,
+  needs: QuotaNeeds,
+): Promise<QuotaUsage[]> {
+  const uses = await quotaUses(aws, place, needs).catch((error: unknown) => {
+    if (
+      ['AccessDeniedException', 'ServiceException', 'TooManyRequestsException'].includes(
+        (error as Error).name,
+      )
+    )
+      return [];
+    throw error;
+  });
+  const issues = issuesOf(uses);
+  if (issues.length > 0) throw new InvalidInput(what, issues);
+  return uses;
+}
+
+/** Formats usage including the planned resources, e.g. `VPCs 3 of 5, …`. */
+export const formatQuotaUsage = (uses: readonly QuotaUsage[]): string =>
+  uses.map(({ what, used, needed, most }) => `${what} ${used + needed} of ${most}`).join(', ');
+
+async function countVCpus({ ec2: client }: Aws, wanted: readonly string[]) {
+  const { paginateDescribeInstances, paginateDescribeInstanceTypes } = loadEc2Sdk();
+  const needed = wanted.filter((type) => STANDARD.test(type));
+  if (needed.length === 0) return { used: 0, needed: 0 };
+  const Filters = [{ Name: 'instance-state-name', Values: ['pending', 'running'] }];
+  const reservations = paginateDescribeInstances({ client }, { Filters });
+  const instances = await collectPages(reservations, ({ Reservations }) =>
+    Reservations?.flatMap(({ Instances = [] }) => Instances),
+  );
+  const running = instances.flatMap(({ InstanceType = '', InstanceLifecycle }) =>
+    InstanceLifecycle === undefined && STANDARD.test(InstanceType) ? [InstanceType] : [],
+  );
+  const types = [{ Name: 'instance-type', Values: [...new Set<string>([...running, ...needed])] }];
+  const known = await collectPages(
+    paginateDescribeInstanceTypes({ client }, { Filters: types }),
+    ({ InstanceTypes }) => InstanceTypes,
+  );
+  const vCpus = new Map<string, number>(
+    known.map(({ InstanceType = '', VCpuInfo }) => [InstanceType, VCpuInfo?.DefaultVCpus ?? 0]),
+  );
+  const sum = (all: readonly string[]) => all.reduce((total, type) => total + (vCpus.get(type) ?? 0), 0);
+  return { used: sum(running), needed: sum(needed) };
+}

@@ -1,0 +1,128 @@
+/** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
+import type { Image } from '@aws-sdk/client-ec2';
+import { SECURITY_UPDATES_TAG } from '../../domain/image/plan.ts';
+import { collectPages } from '../../domain/pagination.ts';
+import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { describeInstances } from '../account/instances.ts';
+
+const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2Sdk();
+
+export interface BakedImage {
+  readonly id: string;
+  readonly name: string;
+  readonly recipe: string;
+  /** Id of the bake (image build) that produced the image. Bakes with the same content have the same id. */
+  readonly bake: string;
+  readonly recipeDigest: string;
+  readonly sourceImage: string;
+  readonly architecture: string;
+  /** Set if the image was baked with security updates: 1 for the first such bake of its content, and so on. */
+  readonly securityUpdates?: number;
+  /** True once the image has passed its boot test. */
+  readonly verified: boolean;
+  readonly state: string;
+  readonly createdAt: string;
+  readonly snapshots: readonly string[];
+}
+
+const tag = ({ Tags }: Image, key: string): string => Tags?.find(({ Key }) => Key === key)?.Value ?? '';
+
+function bakedImage(image: Image): BakedImage {
+  const snapshots = (image.BlockDeviceMappings ?? []).flatMap(({ Ebs }) =>
+    Ebs?.SnapshotId ? [Ebs.SnapshotId] : [],
+  );
+  const securityUpdates = Number(tag(image, SECURITY_UPDATES_TAG));
+  return {
+    id: image.ImageId ?? '',
+    name: image.Name ?? '',
+    recipe: tag(image, 'zonewright:recipe'),
+    bake: tag(image, 'zonewright:bake'),
+    recipeDigest: tag(image, 'zonewright:recipe-digest'),
+    sourceImage: tag(image, 'zonewright:source-image'),
+    architecture: tag(image, 'zonewright:architecture'),
+    ...(securityUpdates > 0 && { securityUpdates }),
+    verified: tag(image, VERIFIED_TAG) !== '',
+    state: image.State ?? '',
+    createdAt: image.CreationDate ?? '',
+    snapshots,
+  };
+}
+
+/** Lists the account's baked images, newest first. */
+export async function listImages({ ec2 }: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> {
+  const Filters = [{ Name: 'tag-key', Values: ['zonewright:bake'] }];
+  const pages = paginateDescribeImages({ client: ec2 }, { Owners: ['self'], Filters });
+  const images = await collectPages(pages, (page) => page.Images);
+  return images.map(bakedImage).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
+}
+
+/** @throws {ClientError} if no baked image has this id or name */
+export async function findImage(aws: Pick<AwsClients, 'ec2'>, idOrName: string): Promise<BakedImage> {
+  const images = await listImages(aws);
+  const found = images.find(({ id, name }) => id === idOrName || name === idOrName);
+  if (found !== undefined) return found;
+  throw new ClientError(EXIT.usage, `Cannot find image "${idOrName}"`, {
+    expectation: 'an image id or name that "zonewright image list" shows',
+  });
+}
+
+/** Lists the images that can be launched and have passed their boot test, newest first. */
+export const listVerifiedImages = async (aws: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> =>
+  (await listImages(aws)).filter(({ verified, state }) => verified && state === 'available');
+
+/** Finds a verified image by bake id or recipe digest. */
+export async function findVerifiedImage(
+  aws: Pick<AwsClients, 'ec2'>,
+  wanted: { readonly bake: string } | { readonly recipeDigest: string },
+): Promise<BakedImage | undefined> {
+  return (await listVerifiedImages(aws)).find((image) =>
+    'bake' in wanted ? image.bake === wanted.bake : image.recipeDigest === wanted.recipeDigest,
+  );
+}
+
+/** Lists the zones and instances that use the image. */
+export async function findResourcesUsingImage(
+  { ec2 }: Pick<AwsClients, 'ec2'>,
+  image: BakedImage,
+  manifests: readonly ZoneManifest[],
+): Promise<string[]> {
+  const zones = manifests.filter(({ imageId, state }) => imageId === image.id && state !== 'destroyed');
+  const Filters = [
+    { Name: 'image-id', Values: [image.id] },
+    { Name: 'instance-state-name', Values: ['pending', 'running', 'stopping', 'stopped'] },
+  ];
+  const machines = (await describeInstances(ec2, Filters)).map(({ InstanceId = '' }) => InstanceId);
+  return [...zones.map(({ domain }) => `zone ${domain}`), ...machines.map((id) => `machine ${id}`)];
+}
+
+/** Deregisters an AMI and deletes its snapshots. Ignores anything that is already gone or used by another image. */
+export async function removeImage({ ec2 }: Pick<AwsClients, 'ec2'>, image: BakedImage): Promise<void> {
+  await unlessGone(ec2.send(new DeregisterImageCommand({ ImageId: image.id })));
+  for (const SnapshotId of image.snapshots)
+    await unlessGone(ec2.send(new DeleteSnapshotCommand({ SnapshotId })));
+}
+
+async function unlessGone(removal: Promise<unknown>): Promise<void> {
+  try {
+    await removal;
+  } catch (error) {
+    const gone = error instanceof Error && /\.(NotFound|Unavailable|InUse)$/.test(error.name);
+    if (!gone) throw error;
+  }
+}
+
+/** Selects the images that `image gc` removes: unverified ones, and all but the newest `keep` of each recipe. */
+export function imagesToGarbageCollect(images: readonly BakedImage[], keep: number): BakedImage[] {
+  const kept = new Map<string, number>();
+  const newestFirst = images.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
+  return newestFirst.filter((image) => {
+    if (image.state === 'pending') return false; // a bake is still creating it
+    if (!image.verified) return true;
+    const already = kept.get(image.recipe) ?? 0;
+    kept.set(image.recipe, already + 1);
+    return already >= keep;
+  });
+}

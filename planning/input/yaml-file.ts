@@ -1,0 +1,48 @@
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import type { z } from 'zod';
+import { InvalidInput } from '../../domain/errors.ts';
+import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+
+/** A document that an input carries itself, in place of a file. */
+export interface InlineDocument {
+  /** Names the document in error messages. */
+  readonly name: string;
+  readonly contents: object;
+}
+
+/** The path of a file, or an inline document. */
+export type UserDocument = string | InlineDocument;
+
+export const documentName = (document: UserDocument): string =>
+  typeof document === 'string' ? document : document.name;
+
+/**
+ * Reads a YAML or JSON document without validating it.
+ *
+ * @param what describes the file in error messages, e.g. `the zone specification`
+ * @param schema the schema that the caller will validate the result with; see `parseYaml`
+ * @throws {InvalidInput} if the file is unreadable or is not valid YAML
+ */
+export async function readYamlFile(file: UserDocument, what: string, schema?: z.ZodType): Promise<unknown> {
+  // An inline document goes through the parser too, which applies the limits and accepts the forms that a file may use.
+  const source = typeof file === 'string' ? await readUserFile(file, what) : JSON.stringify(file.contents);
+  return parseYaml(source, documentName(file), schema);
+}
+
+/** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */
+export const readUserFile = (path: string, what: string): Promise<Uint8Array> =>
+  buffer(createReadStream(path, { end: USER_INPUT_LIMITS.fileBytes })).catch(
+    (cause: NodeJS.ErrnoException) => {
+      const expected = MISSING[cause.code ?? ''] ?? 'a file that can be read';
+      throw new InvalidInput(what, [{ path: 'file', value: path, expected }], { cause });
+    },
+  );
+
+const MISSING: Readonly<Record<string, string>> = {
+  ENOENT: 'a file that exists',
+  ENOTDIR: 'a file that exists',
+  EISDIR: 'a file, not a folder',
+  EACCES: 'a file that you may read',
+};

@@ -1,0 +1,137 @@
+import {
+  formatServicesApplyPlan,
+  changedServices,
+  hasChangesToApply,
+  summarizeApplyPlan,
+  planApply,
+} from '../../domain/services/plan/apply.ts';
+import { withAws } from '../../connections/aws.ts';
+import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
+import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { requireService, readZoneState } from '../services/zone-state.ts';
+import { uploadServicesSpec } from '../services/send-services.ts';
+import { readServices } from '../services/read-services.ts';
+import { withSecretVersions } from '../secrets/with-versions.ts';
+import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
+import { documentName, type UserDocument } from '../input/yaml-file.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import { parseRollFlags, type RollFlags } from '../services/roll-options.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
+import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
+
+export interface ApplyServicesOptions extends RollFlags {
+  /** The zone to apply the services to. Default: the only active zone. */
+  readonly zone?: string;
+  /** Also stop services that are not in the file. */
+  readonly prune?: boolean;
+  /** Names of the services to apply. Default: all. */
+  readonly only?: string[];
+}
+
+/**
+ * Plans applying a services file to a zone.
+ *
+ * @throws {InvalidInput} if the file is invalid; it is validated before AWS or Temporal is contacted
+ */
+export async function prepareApplyServices(
+  sources: RequestDependencies,
+  servicesFile: UserDocument,
+  flags: ApplyServicesOptions,
+): Promise<OperationRequest<'ApplyServices'>> {
+  const services = await readServices(servicesFile);
+  const file = documentName(servicesFile);
+  const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
+  assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);
+  const known = { ...zoneState.recorded, ...services };
+  for (const service of flags.only ?? []) requireService(known, service, `${zoneState.zone} or "${file}"`);
+  const versioned = await withSecretVersions(
+    sources.context,
+    withOAuth2ClientVersions(zoneState, services),
+    file,
+  );
+  const { zone, domain } = zoneState;
+  const naming = { id: `services-${zone}`, question: `Change services of ${domain}?` };
+  return requestApply(sources, zoneState, versioned, flags, naming);
+}
+
+/** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
+export async function prepareServiceRemoval(
+  sources: RequestDependencies,
+  name: string,
+  service: string,
+  flags: RollFlags,
+): Promise<OperationRequest<'ApplyServices'>> {
+  const zoneState = await readZoneState(sources.context, name, 'ApplyServices');
+  requireService(zoneState.recorded, service, zoneState.zone);
+  const { zone, domain } = zoneState;
+  const naming = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
+  return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [service] }, naming);
+}
+
+function requestApply(
+  { context }: RequestDependencies,
+  zoneState: ZoneState,
+  services: ServicesSpec,
+  { prune = false, only, ...flags }: ApplyServicesOptions,
+  naming: { readonly id: string; readonly question: string },
+): OperationRequest<'ApplyServices'> {
+  const options = parseRollFlags(flags);
+  const { zone, environment } = zoneState;
+  const { bucket } = context.store;
+  const plan = planApply({ ground: zoneState, services, running: zoneState.recorded, options, prune, only });
+  const gone = plan.gone.map(({ service }) => service);
+  const left = prune ? [] : gone;
+  const changes = changedServices(summarizeApplyPlan(plan), prune);
+  const noChangeResult = {
+    zone,
+    unchanged: plan.unchanged,
+    left,
+    rolled: [],
+    stopped: [],
+    adjusted: [],
+    removed: [],
+  };
+  return operationRequest({
+    type: 'ApplyServices',
+    ...naming,
+    plan: [
+      formatServicesApplyPlan(plan, zoneState),
+      ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
+    ].join('\n'),
+    destroys: prune ? gone.map((service) => `service ${service}`) : [],
+    document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
+    hash: plan.hash,
+    already: hasChangesToApply(plan) ? undefined : noChangeResult,
+    input: {
+      environment,
+      zone,
+      bucket,
+      services: serializeServicesSpec(services).digest,
+      prune,
+      only,
+      options,
+      ...(changes.length > 0 ? { changes } : {}),
+    },
+    provide: () => withAws(context, (aws) => uploadServicesSpec(aws, bucket, services)),
+    done: appliedText,
+  });
+}
+
+const appliedText = ({
+  rolled,
+  stopped,
+  adjusted,
+  unchanged,
+  removed,
+  left,
+}: OperationResult<'ApplyServices'>): string =>
+  [
+    ...rolled.map((instances) => `${instances} serving`),
+    ...stopped.map((instances) => `${instances} stopped`),
+    ...adjusted.map((service) => `${service} now matches the file`),
+    ...removed.map((service) => `${service} removed`),
+    ...(unchanged.length > 0 ? [`unchanged: ${unchanged.join(', ')}`] : []),
+    ...left.map((service) => `${service} is running but is not in the file; use --prune to stop it`),
+  ].join('\n');

@@ -1,0 +1,109 @@
+import { asClientError, withAws } from '../../connections/aws.ts';
+import { bakeId } from '../../domain/image/bake.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { supportedKubernetesVersion } from '../../domain/zone/spec/fields.ts';
+import { followBakeLog } from '../images/bake-log.ts';
+import {
+  prepareBakeRequest,
+  uploadBakeRecipe,
+  type BakeRequest,
+  type BuilderInstanceOptions,
+} from '../images/request-bake.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
+
+export interface BakeOptions extends BuilderInstanceOptions {
+  /** Id or name of the source AMI, for recipes that specify none. Default: the context's `sourceImage`. */
+  readonly source?: string;
+  /** Overrides the recipe's Kubernetes version. */
+  readonly kubernetes?: string;
+  /** Apply the distribution's security updates, even if the image is already baked. */
+  readonly securityUpdates?: boolean;
+}
+
+/**
+ * Packs a recipe, resolves its source image and plans the bake.
+ *
+ * @throws {InvalidInput} if the recipe is invalid
+ */
+export async function prepareBakeAmi(
+  sources: RequestDependencies,
+  folder: string,
+  {
+    source = sources.context.sourceImage,
+    instanceType,
+    availabilityZone,
+    kubernetes,
+    securityUpdates,
+  }: BakeOptions = {},
+): Promise<OperationRequest<'BakeAmi'>> {
+  if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
+  const { context, tool: resolveTool, progress: onProgress } = sources;
+  const overrides = {
+    kubernetes,
+    securityUpdates,
+    ...(source === undefined ? {} : { defaultSource: source }),
+    ...(instanceType === undefined ? {} : { instanceType }),
+    ...(availabilityZone === undefined ? {} : { availabilityZone }),
+  };
+  try {
+    return buildBakeOperationRequest(
+      sources,
+      await prepareBakeRequest(context, { folder, resolveTool, onProgress, ...overrides }),
+    );
+  } catch (error) {
+    throw asClientError(context, error);
+  }
+}
+
+/** Builds the request to bake a packed recipe. The recipe is uploaded only when the request is started. */
+export function buildBakeOperationRequest(
+  { context, progress }: Pick<RequestDependencies, 'context' | 'progress'>,
+  bake: BakeRequest,
+): OperationRequest<'BakeAmi'> {
+  const { content } = bake.input;
+  const existing = bake.baked;
+  const id = bakeId(content);
+  return operationRequest({
+    type: 'BakeAmi',
+    id: bake.workflowId,
+    question: `Bake ${content.recipe.name}?`,
+    plan: planText(id, bake),
+    document: {
+      bake: id,
+      content: withDeprecatedBakeFields(content, bake.sourceImage.rootDevice, bake.packed.recipe.test),
+      image: existing?.id ?? null,
+    },
+    hash: id,
+    input: bake.input,
+    provide: async () => {
+      try {
+        await uploadBakeRecipe(context, bake, progress);
+      } catch (error) {
+        throw asClientError(context, error);
+      }
+    },
+    log: (ended) =>
+      withAws(context, async (aws) => {
+        for await (const { source, lines } of followBakeLog(aws, context.store.bucket, id, ended))
+          for (const line of lines) progress(`${source} | ${line}`);
+      }),
+    done: bakedText,
+  });
+}
+
+function planText(id: string, { input, sourceImage, baked: existing }: BakeRequest): string {
+  const { recipe, accountId, securityUpdates } = input.content;
+  return [
+    `bake      ${id}`,
+    `recipe    ${recipe.name} ${recipe.digest.slice(0, 12)} (${recipe.architecture}, ${recipe.instanceType})`,
+    `source    ${sourceImage.id}: ${sourceImage.name}, owned by account ${sourceImage.owner}`,
+    ...(securityUpdates === undefined ? [] : ["packages  upgraded with the distribution's security updates"]),
+    `location  ${input.availabilityZone}, account ${accountId}`,
+    `image     ${existing === undefined ? 'none yet: the image would be baked' : `${existing.id}, already verified: nothing to do`}`,
+  ].join('\n');
+}
+
+const bakedText = ({ imageId, adopted }: OperationResult<'BakeAmi'>): string =>
+  `${imageId}${adopted ? ' (already baked and verified)' : ''}`;

@@ -1,0 +1,210 @@
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { formatZonePlan, type PlanPrintContext } from '../../domain/zone/operations/print-plan.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
+import { assertNoUrlCredentialsInZone } from '../input/credentials-in-files.ts';
+import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
+import { drawPlan } from '../../clients/pictures/plan.ts';
+import { readPrices } from '../account/prices.ts';
+import { formatQuotaUsage } from '../account/quotas.ts';
+import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
+import { firstFreeZoneIndex, assertZoneBelongsToAccount } from '../zones/zone-index.ts';
+import { uploadInitialResources } from '../zones/initial-resources.ts';
+import { listZoneManifests, readZoneManifest } from '../zones/manifests.ts';
+import { assertNoCidrOverlap } from '../zones/placement.ts';
+import {
+  planPreparedZone,
+  prepareZone,
+  assertSpecMatchesContext,
+  UNBAKED_IMAGE_ID,
+  type PreparedZone,
+} from '../zones/prepare.ts';
+import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
+import { documentName, type UserDocument } from '../input/yaml-file.ts';
+import { buildBakeOperationRequest } from './bake-ami.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+/** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
+export const prepareCreateZone = async (
+  sources: RequestDependencies,
+  file: UserDocument,
+): Promise<OperationRequest<'CreateZone'>> => {
+  const read = await readNewZoneSpec(sources.context, file);
+  return prepareCreateZoneFromSpec(sources, read, documentName(file));
+};
+
+/** Reads the zone file of a new zone, and chooses the zone's number if the file has none. */
+export const readNewZoneSpec = (context: ZonewrightContext, file: UserDocument): Promise<LoadedZoneSpec> =>
+  readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
+
+/**
+ * Plans the creation of a zone from a spec that is already loaded.
+ *
+ * @param file the name of the spec's source, for error messages
+ * @throws {InvalidInput} if the spec is invalid
+ */
+export async function prepareCreateZoneFromSpec(
+  sources: RequestDependencies,
+  read: LoadedZoneSpec,
+  file: string,
+): Promise<OperationRequest<'CreateZone'>> {
+  return createZoneRequest(sources, await prepareNewZone(sources, read, file));
+}
+
+/** Checks that the zone can be created, and gathers what its plan needs. @throws {InvalidInput} */
+export async function prepareNewZone(
+  sources: RequestDependencies,
+  read: LoadedZoneSpec,
+  file: string,
+): Promise<PricedZone> {
+  const { context, tool: resolveTool, progress: onProgress } = sources;
+  const prices = await readPrices(context.prices);
+  assertNoUrlCredentialsInZone(read.spec, file);
+  // Check this first: another environment may have a zone with the same name.
+  assertSpecMatchesContext(read.spec, context, file);
+  assertZoneBelongsToAccount(read.spec, context, file);
+  return withAws(context, async (aws) => {
+    mustBeNew(await readZoneManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
+    assertNoCidrOverlap(file, read.spec, await listZoneManifests(aws, context.store.bucket));
+    return {
+      ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
+      prices,
+      isFirstFree: read.isFirstFree === true,
+    };
+  });
+}
+
+export const createZoneRequest = (
+  sources: RequestDependencies,
+  prepared: PricedZone,
+): OperationRequest<'CreateZone'> =>
+  prepared.imageId === undefined
+    ? requestBeforeBake(sources, prepared)
+    : requestOf(sources.context, prepared, prepared.imageId);
+
+export interface PricedZone extends PreparedZone {
+  readonly prices: PriceList;
+  /** True if the zone file has no zone number, so the first free number was chosen. */
+  readonly isFirstFree: boolean;
+}
+
+/** @throws {ClientError} if the zone exists, even partly */
+function mustBeNew(existing: ZoneManifest | undefined): void {
+  if (existing === undefined || existing.state === 'destroyed') return;
+  const { zone, domain, state, operation } = existing;
+  const by = operation === undefined ? '' : ` by operation "${operation}"`;
+  throw new ClientError(EXIT.refused, `Cannot create zone "${domain}": it is ${state}${by}`, {
+    expectation: `a zone that does not exist; inspect this one with "zonewright zone show ${zone}"`,
+  });
+}
+
+const surroundingsOf = ({ naming, quotas, spec }: PricedZone): PlanPrintContext => ({
+  version: spec.kubernetes.version,
+  naming,
+  quotas: formatQuotaUsage(quotas),
+});
+
+function pricedPlan(prepared: PricedZone, imageId: string) {
+  const plan = planPreparedZone(prepared, imageId);
+  return { plan, costs: monthlyCosts(plan.steps, plan.region, prepared.prices) };
+}
+
+function requestOf(
+  context: ZonewrightContext,
+  prepared: PricedZone,
+  imageId: string,
+): OperationRequest<'CreateZone'> {
+  const { spec, facts, naming, quotas } = prepared;
+  const { plan, costs } = pricedPlan(prepared, imageId);
+  const { zone, domain, environment, hash } = plan;
+  return operationRequest({
+    type: 'CreateZone',
+    id: `create-${zone}`,
+    question: `Create zone ${domain}?`,
+    plan: `${formatZonePlan(plan, costs, surroundingsOf(prepared))}${notesOn(prepared)}`,
+    document: { plan, hash, costs, naming, quotas, bake: null },
+    picture: () =>
+      drawPlan(
+        spec,
+        plan.machines.map((machine) => [machine, 'created']),
+      ),
+    hash,
+    input: { environment, zone, spec, facts: { ...facts, imageId } },
+    provide: async () => {
+      await withAws(context, async (aws) => {
+        await uploadResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
+        await uploadInitialResources(aws, context.store.bucket, prepared.resources);
+      });
+      await uploadRecipeForExternalHosts(context, spec, prepared.bake);
+    },
+    done: createdText,
+  });
+}
+
+/** A provisional request for a zone whose image is not baked yet. The plan can be approved only after the bake. */
+function requestBeforeBake(
+  sources: RequestDependencies,
+  prepared: PricedZone,
+): OperationRequest<'CreateZone'> {
+  if (prepared.bake === undefined) throw new Error('Cannot bake: the zone has neither an image nor a recipe');
+  const bake = buildBakeOperationRequest(sources, prepared.bake);
+  const { plan, costs } = pricedPlan(prepared, UNBAKED_IMAGE_ID);
+  const text = formatZonePlan(plan, costs, surroundingsOf(prepared))
+    .replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`)
+    .replace(`, plan ${plan.hash.slice(0, 12)}`, '; the plan can be approved once the image is baked');
+  return {
+    ...requestOf(sources.context, prepared, UNBAKED_IMAGE_ID),
+    question: `Bake the image of this zone first (${bake.id})?`,
+    plan: `${text}${notesOn(prepared)}`,
+    document: {
+      plan: { ...plan, imageId: null, hash: null },
+      hash: null,
+      costs,
+      naming: prepared.naming,
+      quotas: prepared.quotas,
+      bake: bake.id,
+    },
+    needs: { bake, then: ({ imageId }) => requestOf(sources.context, prepared, imageId) },
+  };
+}
+
+/** Notes on consequences of the zone file that may surprise the user. */
+const notesOn = ({
+  spec: { zone, kubernetes },
+  facts,
+  imageId,
+  imageOwner,
+  isFirstFree,
+}: PricedZone): string =>
+  [
+    ...(kubernetes.networkPolicy === undefined
+      ? [
+          'note: NetworkPolicies will not be enforced, because the image is not known to support "kubernetes.networkPolicy"\n',
+        ]
+      : []),
+    ...(imageOwner === undefined || imageOwner === facts.accountId
+      ? []
+      : [`note: image ${imageId} belongs to account ${imageOwner}\n`]),
+    ...(kubernetes.encryptSecrets === undefined
+      ? [
+          'note: Secrets will not be encrypted at rest, because the image is not known to support "kubernetes.encryptSecrets"\n',
+        ]
+      : []),
+    ...(kubernetes.hardened === undefined
+      ? [
+          'note: the zone will not be hardened, because the image is not known to support "kubernetes.hardened"\n',
+        ]
+      : []),
+    ...(isFirstFree
+      ? [
+          `note: ${zoneName(zone)} is the first free zone name; add "zone: ${zone}" to the zone file, because later updates require it\n`,
+        ]
+      : []),
+  ].join('');
+
+const createdText = ({ domain, borders, answered }: OperationResult<'CreateZone'>): string =>
+  `${domain} is up: pod ${answered.pod} on ${answered.node} responds at ${answered.address}; borders ${borders.join(', ')}`;

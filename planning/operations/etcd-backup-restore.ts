@@ -1,0 +1,89 @@
+import type { Backup } from '../../domain/etcd/catalogue.ts';
+import { planRetention, retentionRulesText, type Retention } from '../../domain/etcd/retention.ts';
+import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import { cadenceText, type Cadence } from '../../domain/schedules.ts';
+import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
+import { formatMegabytes, formatTable } from '../../clients/terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+export interface BackupOptions extends Pick<Cadence, 'cron' | 'timeZone'> {
+  /** New retention rules for the zone. Omitted rules keep their current values. */
+  readonly rules?: Partial<Retention>;
+  /** The interval between backups in milliseconds, if they are to be scheduled. */
+  readonly everyMs?: number | undefined;
+}
+
+/**
+ * Plans a backup, and shows which older backups retention would keep and delete once the new one is verified.
+ *
+ * @throws {ClientError} if the zone does not exist or is not active
+ */
+export async function prepareEtcdBackup(
+  { context }: RequestDependencies,
+  name: string,
+  { rules = {}, everyMs, ...calendar }: BackupOptions = {},
+): Promise<OperationRequest<'EtcdBackupRestore'>> {
+  const { zone, environment, domain } = await findActiveZone(name, context);
+  const [backups, now] = await Promise.all([
+    listZoneBackups(context, zone),
+    readZoneBackupRetention(context, zone),
+  ]);
+  const hasNewRules = Object.keys(rules).length > 0;
+  const next = hasNewRules ? withRetentionRules(now, rules) : now;
+  const { keep, remove } = previewRetentionAfterNextBackup(backups, next);
+  const frequency = everyMs === undefined ? 'once' : cadenceText({ everyMs, ...calendar });
+  const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
+  const rows = [
+    ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
+    ...remove.map((backup) => [backup, 'delete', 'no retention rule keeps it']),
+  ];
+  return operationRequest({
+    type: 'EtcdBackupRestore',
+    id: `backup-${zone}`,
+    question: `Back up etcd of ${domain}?`,
+    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${retentionRulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
+    document: { zone, everyMs: everyMs ?? null, ...calendar, rules: next.rules, keep, remove },
+    ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
+    // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
+    hash: JSON.stringify(next.rules),
+    input: { environment, bucket: context.store.bucket, zone },
+    ...(hasNewRules
+      ? {
+          provide: async () =>
+            void (await updateZoneBackupRetention(context, zone, (all) => withRetentionRules(all, rules))),
+        }
+      : {}),
+    done: backedUpText,
+  });
+}
+
+const deletionWarning = (zone: string, remove: readonly string[]): string =>
+  [
+    'Once the new backup is proven, retention deletes these backups:',
+    ...remove.map((backup) => `  ${backup}`),
+    `To keep one, run "zonewright etcd pin ${zone} <backup>"`,
+  ].join('\n');
+
+/** Computes which backups retention would keep and delete if a new backup were proven now. */
+export function previewRetentionAfterNextBackup(backups: readonly Backup[], record: RetentionRecord) {
+  // The new backup must sort last, even if the local clock is behind.
+  const at = Math.max(Date.now(), ...backups.map(({ startedAt }) => Date.parse(startedAt) + 1));
+  const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date(at).toISOString() };
+  return planRetention([next, ...backups], record);
+}
+
+function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
+  const { backup, verdict, notCompared, snapshot, removed, notRemoved } = result;
+  const { secretNotRead, missingFromRecoverySet = [] } = result;
+  return [
+    `${backup}: ${verdict}, ${formatMegabytes(snapshot.bytes)}, ${snapshot.keys} keys, revision ${snapshot.lastRevision}`,
+    ...(notCompared === '' ? [] : [`not compared: ${notCompared}`]),
+    ...(secretNotRead === undefined ? [] : [`no Secret was read: ${secretNotRead}`]),
+    ...missingFromRecoverySet.map((key) => `warning: the recovery set lacks "${key}"`),
+    ...(result.replica === undefined ? [] : [`copied to the replica "${result.replica}"`]),
+    ...removed.map((one) => `removed ${one}`),
+    ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),
+  ].join('\n');
+}

@@ -1,0 +1,185 @@
+import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
+import { skippedChecksText } from '../../domain/etcd/proof.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { RecoveryPlan } from '../../domain/zone/operations/restore-recovery.ts';
+import { withNamedOutages, type ObservedMachine } from '../../domain/zone/state/control-plane.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
+import { formatDuration } from '../../clients/terminal/output.ts';
+import { describeControlPlane } from '../zones/control-plane.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { deprecatedRestoreFields } from '../compat/json-fields.ts';
+
+/** Plans a restore. Problems with the backup or the zone are reported before the operation starts. */
+export async function prepareEtcdRestore(
+  { context }: RequestDependencies,
+  name: string,
+  wanted: string,
+  avoid?: string,
+): Promise<OperationRequest<'EtcdRestore'>> {
+  const manifest = await findActiveZone(name, context);
+  await assertBordersSupportOperation(context, manifest, { type: 'EtcdRestore' });
+  const { zone, environment } = manifest;
+  // "latest" selects only a backup that passed every check of its test restore. Users can name a backup for which
+  // some checks were skipped ("partly proven"), and the plan then warns about it.
+  const isFit = ({ state }: Backup): boolean => state === 'proven';
+  const what = 'proven backup';
+  const backup = chooseBackup(await listZoneBackups(context, zone), wanted, zone, { isFit, what });
+  if (!isProven(backup)) {
+    const message = `Cannot restore zone "${zone}" from backup "${backup.backup}": it is ${backup.state}`;
+    const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
+    throw new ClientError(EXIT.refused, message, { expectation });
+  }
+  await assertZoneImageUsable(context, manifest);
+  const observed = withNamedOutages(await describeControlPlane(context, manifest), manifest, avoid);
+  const plan = planRestore(manifest, backup, nodeUserData, observed);
+  const { steps, recovery, ...shown } = plan;
+  return operationRequest({
+    type: 'EtcdRestore',
+    id: `restore-${zone}`,
+    question: `Restore etcd of ${plan.domain} from ${plan.backup}?`,
+    plan: planText(plan, backup, await servicesLines(context, manifest, backup)),
+    destroys: [
+      `everything that was written to etcd after ${backup.startedAt}, and the pods that are not in the backup`,
+      ...(recovery?.directors ?? [plan.old]).map(({ machine }) => `machine ${machine}`),
+      ...(recovery?.borders ?? []).map(({ remove }) => `machine ${remove.machine}`),
+      ...(recovery?.optional ?? []).flatMap(({ machine, instanceId }) =>
+        instanceId ? `machine ${machine}` : [],
+      ),
+    ],
+    document: {
+      ...shown,
+      ...deprecatedRestoreFields(plan.uses),
+      ...(recovery && { recovery: recoverySummary(recovery) }),
+      steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })),
+    },
+    hash: plan.hash,
+    input: {
+      zone,
+      environment,
+      backup: plan.backup,
+      bucket: context.store.bucket,
+      ...(recovery && { recover: true }),
+      ...(avoid !== undefined && { avoid }),
+    },
+    done: restoredText,
+  });
+}
+
+/** Lists the services changed and unchanged since the backup. A damaged services record does not block a restore. */
+async function servicesLines(
+  context: ZonewrightContext,
+  manifest: ZoneManifest,
+  { startedAt }: Backup,
+): Promise<string[]> {
+  const found = await withAws(context, (aws) =>
+    readZoneStateForManifest(aws, context.store.bucket, manifest),
+  ).catch((error: Error) => error);
+  if (found instanceof Error) return [`services  unknown (${found.message})`];
+  const all = Object.keys(found.recorded).toSorted();
+  const changed = all.filter((name) => Date.parse(found.recorded[name]?.at ?? '') >= Date.parse(startedAt));
+  const same = all.filter((name) => !changed.includes(name));
+  return [
+    `services  changed since the backup, will be reverted or removed: ${changed.join(', ') || 'none'}`,
+    `          unchanged: ${same.join(', ') || 'none'}\n          if a service was removed after the backup, the restore starts its pods again`,
+  ];
+}
+
+function planText(
+  plan: RestorePlan,
+  { startedAt, state, proofs: [proof] }: Backup,
+  services: readonly string[],
+): string {
+  const { domain, backup, snapshot, recovery, hash } = plan;
+  const age = formatDuration(Date.now() - Date.parse(startedAt));
+  return [
+    `restore etcd of ${domain}, plan ${hash.slice(0, 12)}`,
+    `from      ${backup}, ${age} old, revision ${snapshot.lastRevision}; later writes are lost`,
+    ...(state === 'partly proven'
+      ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
+      : []),
+    ...services,
+    'volumes   keep their contents; those created since the backup lose their claims and stay in the account',
+    ...(plan.encryptsSecrets
+      ? ['Secrets   encrypted at the end, if the backup holds unencrypted ones; etcd is then defragmented']
+      : []),
+    ...(recovery === undefined ? swapLines(plan) : recoveryLines(plan, recovery)),
+  ].join('\n');
+}
+
+const swapLines = ({ old, machine }: RestorePlan): string[] => [
+  `first     take and prove a safety backup of the current state`,
+  `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
+  `replaces  ${old.machine} (${old.instanceId}): stopped, restarted on rollback, removed at the end`,
+  `stops     the zone's Kubernetes API, from when ${old.machine} stops until ${machine.name} responds; pods that are not in the backup are terminated`,
+  `cannot be undone once the zone is healthy again: ${old.machine} is deleted, and later writes exist only in the safety backup`,
+];
+
+const recoverySummary = ({ borders, joins, ...rest }: RecoveryPlan) => ({
+  ...rest,
+  borders: borders.map(({ remove }) => remove.machine),
+  joins: joins.map(({ machine }) => machine.name),
+});
+
+const SAFETY_TEXTS: Readonly<Record<RecoveryPlan['quorum'], string>> = {
+  running: 'first     take and prove a safety backup of the current state',
+  stopped:
+    'warning   too few directors are running for a safety backup, so the restore asks before it continues; starting the stopped ones in EC2 loses no data',
+  terminated: 'warning   there is no safety backup, because too few directors are left for a quorum',
+};
+
+function recoveryLines({ zone, machine }: RestorePlan, recovery: RecoveryPlan): string[] {
+  const { directors, displaced, quorum, borders, joins, optional } = recoverySummary(recovery);
+  const volumes = directors.filter(({ state, hasVolume }) => state === 'terminated' && hasVolume);
+  const lines = [
+    borders.length > 0 &&
+      `borders   ${borders.join(', ')}: not working, replaced first at the same addresses; an abort does not undo this`,
+    SAFETY_TEXTS[quorum],
+    volumes.length > 0 &&
+      `warning   the etcd volumes of ${volumes.map((one) => one.machine).join(', ')} still exist; "zonewright node replace ${zone} <director>" starts a director from its volume`,
+    `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
+    ...directors.map((one) => `replaces  ${oldDirectorText(one, one.machine === displaced?.machine)}`),
+    joins.length > 0 && `joins     ${joins.join(', ')}, once the old directors are deleted`,
+    optional !== undefined &&
+      `last      a new machine for ${optional.map((one) => one.machine).join(', ')}; the restore succeeds even if that fails`,
+    `stops     the zone's Kubernetes API until ${machine.name} responds; pods that are not in the backup are terminated`,
+    'cannot be undone once the zone is healthy again: the old directors and their etcd data are deleted',
+  ];
+  return lines.filter((line) => line !== false);
+}
+
+function oldDirectorText({ machine, instanceId, state }: ObservedMachine, isDisplaced: boolean): string {
+  const name = `${machine} (${instanceId ?? 'no instance'}, ${state})`;
+  if (state === 'terminated') return `${name}: its remaining resources are removed`;
+  if (isDisplaced)
+    return `${name}: terminated first, because no slot is free; after a rollback it needs a replacement, which starts by itself if there is a safety backup`;
+  return `${name}: ${state === 'running' ? 'stopped, restarted on rollback, ' : ''}removed at the end`;
+}
+
+const restoredText = ({
+  zone,
+  backup,
+  director,
+  safety,
+  revision,
+  joined,
+  borders,
+  down,
+  problems = [],
+}: OperationResult<'EtcdRestore'>): string =>
+  [
+    `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} runs on instance ${director.instanceId}`,
+    ...(joined === undefined ? [] : [`directors joined: ${joined.join(', ')}`]),
+    ...(borders === undefined ? [] : [`borders replaced: ${borders.join(', ')}`]),
+    ...(down === undefined ? [] : [`still down: ${down.join(', ')}; see "zonewright zone show ${zone}"`]),
+    ...problems.map((problem) => `warning: ${problem}`),
+    ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),
+  ].join('\n');

@@ -1,0 +1,279 @@
+import { resolve } from 'node:path';
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { borderTemporalEndpoint } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
+import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
+import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { scheduleKey } from '../../domain/schedules.ts';
+import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
+import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import {
+  planMigration,
+  type MigratePlan,
+  type MigrateRequest,
+} from '../../domain/zone/operations/migrate.ts';
+import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
+import { listOperations } from '../runs/operations.ts';
+import { listSchedules, getScheduleDetails } from '../runs/read-schedules.ts';
+import { recipeFolderOf } from '../recipes/read-recipe.ts';
+import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
+import { formatTable } from '../../clients/terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { listZoneMachines, describeMachineStates } from '../zones/machines.ts';
+import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
+import { describeImageTags } from '../zones/releases.ts';
+import { buildBakeOperationRequest } from './bake-ami.ts';
+import { assertImageAndInstanceTypesAvailable } from './node-join.ts';
+import { machineDestructionLines } from './node-remove.ts';
+import { operationRequest, type OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { sameAddressReplacementText } from '../updates/update-plan.ts';
+
+export interface MigrateOptions {
+  readonly image?: string;
+  readonly directorsDown?: true;
+}
+
+/** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
+interface Findings {
+  readonly oldKeeper: boolean;
+  readonly oldOperations: readonly UnversionedOperation[];
+}
+
+/**
+ * Plans the migration of a zone to this release.
+ *
+ * @throws {ClientError} if there is no such zone, or it is not clear which image its borders should get
+ */
+export async function prepareMigrateZone(
+  sources: RequestDependencies,
+  name: string,
+  options: MigrateOptions,
+): Promise<OperationRequest<'MigrateZone'>> {
+  const { context } = sources;
+  const manifest = await findActiveZone(name, context);
+  const { zone } = manifest;
+  const client = await sources.temporal();
+  const findings = {
+    oldKeeper: await hasOldKeeper(client, zone),
+    oldOperations: await listUnversionedOperations(client, zone),
+  };
+  await assertTemporalTlsTrusted(context);
+  return withAws(context, async (aws) => {
+    const image = await chooseImage(sources, aws, manifest, options.image);
+    const wanted = {
+      temporal: borderTemporalEndpoint(context),
+      schedules: await oldSchedules(client, aws, { bucket: context.store.bucket, zone }),
+      directorsDown: options.directorsDown ?? (await areDirectorsDown(aws, manifest)),
+    };
+    const provide = () => uploadRecipeForExternalHosts(context, manifest.spec, image?.bake);
+    const request = (imageId: string) =>
+      requestOf(sources, manifest, { ...wanted, imageId }, findings, provide);
+    const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
+    const { borders } = planMigration(manifest, { ...wanted, imageId }, nodeUserData);
+    const joins = borders.map(({ join }) => join);
+    if (joins.length > 0)
+      await assertImageAndInstanceTypesAvailable(aws, { ...manifest, imageId }, joins, image);
+    const initial = request(imageId);
+    if (image?.bake === undefined || image.imageId !== undefined) return initial;
+    const bake = buildBakeOperationRequest(sources, image.bake);
+    const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
+    return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+  });
+}
+
+/** Chooses the image for the zone's new borders. Returns `undefined` if the zone keeps its current image. */
+async function chooseImage(
+  { context, tool, progress }: RequestDependencies,
+  aws: AwsClients,
+  { zone, spec, imageId }: ZoneManifest,
+  given: string | undefined,
+): Promise<Awaited<ReturnType<typeof resolveZoneImage>> | undefined> {
+  if (given === undefined && (await releaseOfImage(aws, imageId)) === ZONEWRIGHT_VERSION) return undefined;
+  // Using the built-in recipe instead of a custom one would silently drop the customizations.
+  if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot choose a new image for zone "${zone}": it does not use ${BUILTIN_RECIPE}`,
+      {
+        expectation: `--image with the folder of its recipe, an AMI that this zonewright release baked, or ${BUILTIN_RECIPE}`,
+      },
+    );
+  const image = given ?? BUILTIN_RECIPE;
+  const isAmi = /^ami-[0-9a-f]+$/.test(image);
+  const release = isAmi ? await releaseOfImage(aws, image) : undefined;
+  if (release !== undefined && isOlderRelease(release, ZONEWRIGHT_VERSION))
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot migrate to image "${image}": it was baked by the older zonewright ${release}`,
+      {
+        expectation: `an image baked by zonewright ${ZONEWRIGHT_VERSION}, or a recipe`,
+      },
+    );
+  const read = isAmi
+    ? { spec: { ...spec, image: { id: image } } }
+    : { spec: { ...spec, image: { recipe: image } }, recipeFolder: resolve(recipeFolderOf(image)) };
+  return resolveZoneImage(context, aws, read, '--image', { resolveTool: tool, onProgress: progress });
+}
+
+const releaseOfImage = async (aws: AwsClients, imageId: string): Promise<string | undefined> =>
+  zonewrightVersionOfImage((await describeImageTags(aws, [imageId])).get(imageId) ?? {});
+
+/** True if too few directors are running for etcd to have a quorum. */
+async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promise<boolean> {
+  const directors = listZoneMachines(manifest).filter(({ role }) => role === 'director');
+  const running = (await describeMachineStates(aws, directors)).filter(({ state }) => state === 'running');
+  return running.length <= directors.length / 2;
+}
+
+function requestOf(
+  { context }: RequestDependencies,
+  manifest: ZoneManifest,
+  wanted: MigrateRequest,
+  findings: Findings,
+  provide: () => Promise<void>,
+): OperationRequest<'MigrateZone'> {
+  const { zone, environment, domain } = manifest;
+  const plan = planMigration(manifest, wanted, nodeUserData);
+  const changes = changeLines(manifest, wanted, plan, findings);
+  const summary =
+    changes.length === 0
+      ? [`${domain} needs no migration`]
+      : [`${domain}, plan ${plan.hash.slice(0, 12)}`, ...changes];
+  const schedules = [...wanted.schedules];
+  return operationRequest({
+    type: 'MigrateZone',
+    id: `migrate-${zone}`,
+    question: `Migrate ${domain}?`,
+    plan: [...summary, ...operationLines(findings.oldOperations)].join('\n'),
+    destroys: plan.borders.flatMap(({ remove }) => machineDestructionLines(remove)),
+    document: { ...wanted, ...plan, ...findings },
+    hash: plan.hash,
+    input: { environment, zone, bucket: context.store.bucket, ...wanted, schedules },
+    provide,
+    ...(changes.length === 0 ? { already: { zone, authorities: [], schedules: [], borders: [] } } : {}),
+    done: ({ borders }) =>
+      [
+        `${domain} is migrated; borders replaced: ${borders.join(', ') || 'none'}`,
+        ...(wanted.directorsDown && borders.length > 0 ? [afterDirectorsReturn(zone)] : []),
+      ].join('\n'),
+  });
+}
+
+const afterDirectorsReturn = (zone: string): string =>
+  `Restore etcd or start the directors, then run "zonewright migrate ${zone}" again to finish registering the new borders.`;
+
+function changeLines(
+  { zone, imageId, facts }: ZoneManifest,
+  wanted: MigrateRequest,
+  { authorities, rules, borders, register, bootstrap }: MigratePlan,
+  { oldKeeper }: Findings,
+): string[] {
+  const lines: string[] = [];
+  if (oldKeeper) lines.push("replace the zone's lock manager (ZoneKeeper), which zonewright 0.1.0 started");
+  if (authorities.length > 0)
+    lines.push(`create certificate authorities: ${authorities.map(({ step }) => step).join(', ')}`);
+  for (const id of wanted.schedules)
+    lines.push(
+      `rewrite schedule ${id}; the zone's retention rules will keep at least the backups that the schedule kept`,
+    );
+  if (facts?.temporal.address !== wanted.temporal.address)
+    lines.push(
+      `new borders reach Temporal at ${wanted.temporal.address} instead of ${facts?.temporal.address}`,
+    );
+  for (const group of rules)
+    lines.push(`security group of ${group.owner.role}s:`, ...ruleDiffLines(group).map((line) => `  ${line}`));
+  if (imageId !== wanted.imageId)
+    lines.push(
+      `new image of the zone: ${wanted.imageId}; it was ${imageId}`,
+      '  directors and worker nodes keep running; the next "zonewright zone update" replaces them',
+    );
+  for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
+  for (const { remove, inSlot } of borders)
+    lines.push(`replace ${remove.machine} (cannot be undone), ${sameAddressReplacementText(remove, inSlot)}`);
+  if (bootstrap)
+    lines.push('install cluster DNS (used by pods on new worker nodes) and the RBAC roles for users');
+  if (wanted.directorsDown && borders.length > 0)
+    lines.push(`The directors are down, so new borders route no requests yet. ${afterDirectorsReturn(zone)}`);
+  return lines;
+}
+
+function operationLines(operations: readonly UnversionedOperation[]): string[] {
+  if (operations.length === 0) return [];
+  return [
+    'zonewright 0.1.0 left these operations open. They cannot continue, and the migration revokes their zone lock.',
+    'End each with "temporal workflow terminate --workflow-id ID" or in the Temporal UI.',
+    formatTable(
+      ['operation', 'type', 'then'],
+      operations.map(({ id, type, remedy }) => [id, type, remedy]),
+    ),
+  ];
+}
+
+// Finds the workflows and schedules that 0.1.0 left in Temporal. Its workers were unversioned, so its workflows
+// have no versioning behavior.
+
+/** An operation whose history the current Temporal workers cannot replay. */
+export interface UnversionedOperation {
+  readonly id: string;
+  readonly type: string;
+  /** What the user should do after terminating the operation. */
+  readonly remedy: string;
+}
+
+const MAX_OPERATIONS = 200;
+
+export async function listUnversionedOperations(
+  client: Client,
+  zone: string,
+): Promise<UnversionedOperation[]> {
+  const found: UnversionedOperation[] = [];
+  // Only an operation that has had a workflow task is listed under its zone.
+  for (const { id, type } of await listOperations(client, { zone, limit: MAX_OPERATIONS }))
+    if (await runsUnversioned(client, id)) found.push({ id, type, remedy: remedyFor(type, zone) });
+  return found;
+}
+
+const hasOldKeeper = (client: Client, zone: string): Promise<boolean> =>
+  runsUnversioned(client, lockManagerWorkflowId(zone));
+
+async function runsUnversioned(client: Client, workflowId: string): Promise<boolean> {
+  try {
+    const { status, raw } = await client.workflow.getHandle(workflowId).describe();
+    return status.name === 'RUNNING' && !raw.workflowExecutionInfo?.versioningInfo?.behavior;
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+}
+
+function remedyFor(type: string, zone: string): string {
+  if (type === 'NodeJoin' || type === 'NodeRemove')
+    return `remove the half-finished node, which "zonewright node list ${zone}" shows`;
+  if (type === 'ApplyServices' || type === 'RollingServiceUpdate')
+    return 'run "service roll" or "service apply" again; that replaces the instances of both versions';
+  if (type === 'EtcdRestore')
+    return `check the directors with "zonewright node list ${zone}", remove the extra one, and restore again`;
+  return 'start it again if you still need it';
+}
+
+/** Lists the ids of the zone's schedules in the old format: with a `retention` input, or no copy in the zone store. */
+async function oldSchedules(
+  client: Client,
+  aws: Pick<AwsClients, 's3'>,
+  { bucket, zone }: { readonly bucket: string; readonly zone: string },
+): Promise<string[]> {
+  const found: string[] = [];
+  for (const { id } of (await listSchedules(client)).filter((schedule) => schedule.zone === zone)) {
+    const { input } = await getScheduleDetails(client, id);
+    const hasRetention = input instanceof Object && 'retention' in input;
+    if (hasRetention || (await readObjectText(aws, bucket, scheduleKey(id))) === undefined) found.push(id);
+  }
+  return found;
+}

@@ -1,0 +1,147 @@
+import { withAws } from '../../connections/aws.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
+import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
+import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/manifest.ts';
+import { planMachineRemoval, type RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { findZone } from '../zones/find-zone.ts';
+import {
+  findMachine,
+  listZoneMachines,
+  describeMachineStates,
+  type MachineState,
+} from '../zones/machines.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
+import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
+import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
+
+export interface NodeRemoveOptions {
+  /** Also delete pods that have no controller. */
+  readonly force?: boolean;
+  /** Allow removing the last machine of its role. */
+  readonly last?: boolean;
+  readonly drainDeadline?: number;
+}
+
+/** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
+export async function prepareNodeRemove(
+  sources: RequestDependencies,
+  zone: string,
+  name: string,
+  options: NodeRemoveOptions,
+): Promise<OperationRequest<'NodeRemove'>> {
+  const { plan, state } = await planRemoval(sources, zone, name, options);
+  // Only the zone's Temporal worker can list the node's pods.
+  const { queryNodeLoad } = await import('../zones/inspect.ts');
+  const load = plan.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), plan);
+  const { environment, domain, machine, instanceId, force, last, hash } = plan;
+  return operationRequest({
+    type: 'NodeRemove',
+    id: `remove-${plan.zone}-${machine}`,
+    question: `Remove ${machine} from ${domain}?`,
+    plan: formatNodeRemovalPlan(plan, state, load),
+    destroys: machineDestructionLines(plan, load),
+    document: { ...plan, state: state.state, load: load ? withDisruptionBudgetNames(load) : null },
+    hash,
+    input: {
+      environment,
+      machine,
+      force,
+      last,
+      zone: plan.zone,
+      bucket: sources.context.store.bucket,
+      instanceId: instanceId === '' ? undefined : instanceId,
+      drainDeadlineMs: options.drainDeadline,
+    },
+    done: formatNodeRemovalResult,
+  });
+}
+
+async function planRemoval(
+  { context }: RequestDependencies,
+  zone: string,
+  name: string,
+  { force = false, last = false }: NodeRemoveOptions,
+): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
+  const manifest = await findZone(zone, context);
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeRemove' });
+  const { machine, role, instanceId } = findMachine(manifest, name);
+  const ofRole = listZoneMachines(manifest).filter((other) => other.role === role);
+  if (ofRole.length === 1 && !last) {
+    const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
+    throw new ClientError(EXIT.refused, message, { expectation: '--last to confirm' });
+  }
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
+  const plan = planMachineRemoval(zoneOverview(manifest), parts, { machine, instanceId, force, last });
+  const wanted = ofRole.filter((one) => one.machine === machine);
+  const [state] = await withAws(context, (aws) => describeMachineStates(aws, wanted));
+  if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
+  return { plan, state };
+}
+
+/** Everything that is lost with a machine, for the `destroys` of a request. */
+export const machineDestructionLines = (
+  { machine, parts }: Pick<RemovePlan, 'machine' | 'parts'>,
+  load?: NodeDrainSummary,
+): string[] => [
+  `machine ${machine}${parts.some(({ step }) => step === dataVolumeStep(machine)) ? ', and everything in its /srv/data' : ''}`,
+  ...(load?.lost ?? []).map((pod) => `pod without a controller: ${pod}`),
+  ...(load?.emptied ?? []).map((data) => `local data (emptyDir): ${data}`),
+  ...(load?.stored ?? []).map((data) => `local data: ${data}`),
+];
+
+/** Renders a removal plan. Pods that will block the drain are listed first. */
+export function formatNodeRemovalPlan(
+  plan: RemovePlan,
+  { state }: Pick<MachineState, 'state'>,
+  load: NodeDrainSummary | undefined,
+): string {
+  const { machine, domain, instanceId, node, parts, hash, force } = plan;
+  const list = (title: string, items: readonly string[]) =>
+    items.length === 0 ? [] : [title, ...items.map((item) => `  ${item}`)];
+  const blocked = (load?.blocked ?? []).map(({ pod, because }) => `${pod}: ${because}`);
+  const unknown = node !== undefined && load === undefined;
+  return [
+    ...list('pods that currently block the drain:', blocked),
+    `${machine} leaves ${domain}: ${instanceId === '' ? 'partly created, no known EC2 instance' : `${instanceId} (${state})`}, plan ${hash.slice(0, 12)}`,
+    ...(unknown ? ["its pods are unknown: the zone's Temporal worker is not responding"] : []),
+    ...list('pods that are evicted:', load?.evict ?? []),
+    ...list(
+      `pods without a controller${force ? '' : ' (deleted after confirmation, or with --force)'}:`,
+      load?.lost ?? [],
+    ),
+    ...list('local data that is lost with its pods (emptyDir):', load?.emptied ?? []),
+    ...list('local data that is lost with the machine:', load?.stored ?? []),
+    ...list('pods that run until the machine is terminated:', load?.stay ?? []),
+    ...list(
+      'resources to delete:',
+      parts.map(({ step, id }) => `${step}  ${id}`),
+    ),
+    ...(parts.some(({ step }) => step === dataVolumeStep(machine))
+      ? ['cannot be undone: everything in its /srv/data is deleted']
+      : []),
+  ].join('\n');
+}
+
+const WORKER_HOST_NOTE =
+  'the external host still has its private keys: run "./join leave" on it to delete them';
+const GENESIS_HOST_NOTE =
+  'the genesis host still has its private keys and a copy of etcd: run "./genesis leave" on it to delete them, and "zonewright zone update" to close the etcd ports to it';
+
+export const formatNodeRemovalResult = ({
+  machine,
+  instanceId,
+  evicted,
+  removed,
+  notBack,
+}: OperationResult<'NodeRemove'>): string =>
+  [
+    `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} ${evicted === 1 ? 'pod' : 'pods'} evicted, ${removed} resources deleted`,
+    ...(isExternalHostId(instanceId)
+      ? [machine === GENESIS_DIRECTOR.name ? GENESIS_HOST_NOTE : WORKER_HOST_NOTE]
+      : []),
+    ...(notBack === undefined ? [] : [`workloads not fully recovered: ${notBack}`]),
+  ].join('\n');

@@ -1,0 +1,91 @@
+import { withAws } from '../../connections/aws.ts';
+import { monthlyCosts } from '../../domain/costs.ts';
+import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { readPrices } from '../account/prices.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { queryNodeLoad } from '../zones/inspect.ts';
+import { findMachine, describeMachineStates } from '../zones/machines.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
+import {
+  formatNodeJoinResult,
+  formatNodeJoinPlan,
+  assertImageAndInstanceTypesAvailable,
+  assertQuotaForJoins,
+} from './node-join.ts';
+import {
+  formatNodeRemovalPlan,
+  machineDestructionLines,
+  formatNodeRemovalResult,
+  type NodeRemoveOptions,
+} from './node-remove.ts';
+import { sameAddressReplacementText } from '../updates/update-plan.ts';
+import { operationRequest, type OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+export interface NodeReplaceOptions extends Omit<NodeRemoveOptions, 'last'> {
+  readonly pool?: number;
+}
+
+/**
+ * Plans the replacement of a machine: a join and a removal in one operation.
+ *
+ * @throws {ClientError} if the machine does not exist, or the join or the removal would be refused
+ */
+export async function prepareNodeReplace(
+  sources: RequestDependencies,
+  zone: string,
+  name: string,
+  { pool, force = false, drainDeadline }: NodeReplaceOptions,
+): Promise<OperationRequest<'NodeReplace'>> {
+  const { context } = sources;
+  const [manifest, prices] = [await findActiveZone(zone, context), await readPrices(context.prices)];
+  const found = findMachine(manifest, name);
+  const { machine, instanceId } = found;
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeReplace', machine });
+  const plan = planMachineReplacement(manifest, { machine, instanceId, force, pool }, nodeUserData);
+  const { join, remove, inSlot, hash } = plan;
+  const state = await withAws(context, async (aws) => {
+    await assertImageAndInstanceTypesAvailable(aws, manifest, [join]);
+    // Check quotas only for worker nodes: their replacement is launched before the old machine is terminated.
+    if (remove.role === 'worker') await assertQuotaForJoins(aws, sources, manifest, [join]);
+    return (await describeMachineStates(aws, [found]))[0]?.state ?? 'unknown';
+  });
+  const load = remove.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), remove);
+  const costs = monthlyCosts(join.steps, manifest.region, prices);
+  const [joinSection, removalSection] = [
+    formatNodeJoinPlan(join, costs),
+    formatNodeRemovalPlan(remove, { state }, load),
+  ];
+  const how = inSlot ? sameAddressReplacementText(remove, inSlot) : 'as a new member of etcd';
+  return operationRequest({
+    type: 'NodeReplace',
+    id: `replace-${manifest.zone}-${machine}`,
+    question: inSlot
+      ? `Replace ${machine} of ${manifest.domain} with a new machine that keeps its name and address?`
+      : `Replace ${machine} of ${manifest.domain} with ${join.machine.name}?`,
+    plan: (inSlot || plan.goesFirst
+      ? [removalSection, `then, ${how}:`, joinSection]
+      : [joinSection, 'once the new node is ready:', removalSection]
+    ).join('\n\n'),
+    destroys: machineDestructionLines(remove, load),
+    document: { ...plan, costs, state, load: load ?? null },
+    hash,
+    input: {
+      environment: manifest.environment,
+      zone: manifest.zone,
+      bucket: context.store.bucket,
+      machine,
+      instanceId,
+      force,
+      joining: join.machine.name,
+      pool,
+      drainDeadlineMs: drainDeadline,
+      ...((state !== 'running' || load?.ready === false) && { urgent: true }),
+    },
+    done: ({ joined, removed }) =>
+      inSlot
+        ? `${machine} is replaced: ${joined.instanceId} at ${joined.privateIp}, previously ${removed.instanceId || 'none'}`
+        : [formatNodeJoinResult(joined), formatNodeRemovalResult(removed)].join('\n'),
+  });
+}

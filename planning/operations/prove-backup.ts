@@ -1,0 +1,47 @@
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import type { Backup } from '../../domain/etcd/catalogue.ts';
+import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
+import { formatTable } from '../../clients/terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+/**
+ * Plans a test restore of an existing backup.
+ *
+ * @throws {ClientError} if the zone or backup does not exist, or the backup has no snapshot
+ */
+export async function prepareProveBackup(
+  { context }: RequestDependencies,
+  name: string,
+  wanted: string,
+): Promise<OperationRequest<'ProveBackup'>> {
+  const { zone, environment, domain } = await findActiveZone(name, context);
+  const isFit = ({ snapshot }: Backup): boolean => snapshot !== undefined;
+  const backups = await listZoneBackups(context, zone);
+  const { backup, snapshot, state } = chooseBackup(backups, wanted, zone, { isFit, what: 'backup' });
+  if (snapshot === undefined) {
+    throw new ClientError(EXIT.refused, `Cannot prove backup "${backup}": it is ${state}`, {
+      expectation: 'a backup that has a snapshot',
+    });
+  }
+  return operationRequest({
+    type: 'ProveBackup',
+    id: `prove-${zone}-${backup}`,
+    question: `Prove backup ${backup} of ${domain}?`,
+    plan: `restore ${backup} (${state}, revision ${snapshot.lastRevision}) into a scratch etcd and verify the restored data`,
+    document: { zone, backup, state },
+    hash: backup,
+    input: { environment, zone, bucket: context.store.bucket, backup },
+    done: provenText,
+  });
+}
+
+const provenText = ({ backup, verdict, checks }: OperationResult<'ProveBackup'>): string =>
+  [
+    `${backup}: ${verdict}`,
+    formatTable(
+      ['', 'check', ''],
+      checks.map((one) => [one.outcome, one.check, one.text]),
+    ),
+  ].join('\n');

@@ -1,0 +1,154 @@
+import { withAws } from '../../connections/aws.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ACTIVE_AT_ONCE_NOTE, OTHER_ZONE_NOTES } from '../../domain/objects/summary.ts';
+import { planRecovery, type RecoveryOutline } from '../../domain/recovery/plan.ts';
+import {
+  recoveredContentLines,
+  recoveryTimeText,
+  type RecoveryReport,
+} from '../../domain/recovery/report.ts';
+import type { RecoverySource } from '../../domain/recovery/source.ts';
+import { plannedManifest } from '../../domain/services/plan/new-zone.ts';
+import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
+import { planZone } from '../../domain/zone/operations/create.ts';
+import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
+import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { zoneName, zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
+import type { Tags } from '../../domain/zone/state/releases.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
+import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
+import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
+import { readZoneSpec } from '../zones/read-spec.ts';
+import { describeImageTags } from '../zones/releases.ts';
+import { firstFreeZoneIndex } from '../zones/zone-index.ts';
+import { documentName, type UserDocument } from '../input/yaml-file.ts';
+import { prepareCreateZoneFromSpec } from './create-zone.ts';
+import { operationRequest, type OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+/**
+ * Plans the creation of a zone from a zone file and a backup.
+ *
+ * @param from `zone03`, or `zone03/<backup>`
+ * @throws {ClientError} or {ZonewrightError} if the new zone could not be built from that backup
+ */
+export async function prepareRecoverZone(
+  sources: RequestDependencies,
+  file: UserDocument,
+  from: string,
+): Promise<OperationRequest<'RecoverZone'>> {
+  const { context } = sources;
+  const wanted = parseBackupReference(from);
+  const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
+  const secrets = [signInSecretName(zoneName(read.spec.zone))];
+  const source = await findRecoverySource(context, { ...wanted, secrets });
+  const creation = await prepareCreateZoneFromSpec(sources, read, documentName(file));
+  const { spec, facts } = newZoneOf(creation);
+  const manifest = plannedManifest(planZone(spec, facts, nodeUserData), spec, facts);
+  const [images, { names }] = await withAws(context, (aws) =>
+    Promise.all([
+      describeImageTags(aws, [facts.imageId]),
+      findDnsNamesPointingAtZone(aws, context, manifest),
+    ]),
+  );
+  const state = { source, image: images.get(facts.imageId), names };
+  const request = requestOf(state, creation);
+  if (creation.needs === undefined) return request;
+  const { bake, then } = creation.needs;
+  return {
+    ...request,
+    question: creation.question,
+    needs: { bake, then: (baked) => requestOf(state, then(baked)) },
+  };
+}
+
+function parseBackupReference(from: string): { readonly zone: string; readonly backup: string } {
+  const [zone = '', backup = LATEST_BACKUP_ALIAS, ...rest] = from.split('/');
+  const problem = zoneNameSchema.safeParse(zone).error?.issues[0]?.message;
+  if (problem === undefined && backup !== '' && rest.length === 0) return { zone, backup };
+  throw new ClientError(EXIT.usage, `Cannot use --from-backup "${from}"`, {
+    expectation: problem ?? `"${zone}" for its newest proven backup, or "${zone}/<backup>"`,
+  });
+}
+
+const newZoneOf = ({ input }: OperationRequest<'CreateZone'>) => ({
+  spec: zoneSpecSchema.parse(input.spec),
+  facts: zoneFactsSchema.parse(input.facts),
+});
+
+interface RecoveryState {
+  readonly source: RecoverySource;
+  readonly image: Tags | undefined;
+  /** DNS names that still point at a lost zone with the new zone's name. */
+  readonly names: readonly string[];
+}
+
+function requestOf(
+  state: RecoveryState,
+  creation: OperationRequest<'CreateZone'>,
+): OperationRequest<'RecoverZone'> {
+  const { source, image, names } = state;
+  const { spec, facts } = newZoneOf(creation);
+  const { outline } = planRecovery(source, { spec, facts, image }, nodeUserData);
+  const { zone, domain, sourceZone, backup, hash } = outline;
+  const approval = creation.needs === undefined ? [`${backup} → ${domain}, plan ${hash.slice(0, 12)}`] : [];
+  return operationRequest({
+    type: 'RecoverZone',
+    id: `recover-${zone}`,
+    question: `Create zone ${domain} from ${backup}?`,
+    plan: [creation.plan.trimEnd(), ...planBlocks(outline, state, spec), ...approval].join('\n\n'),
+    document: {
+      ...outline,
+      hash: creation.needs === undefined ? hash : null,
+      creation: creation.document,
+      namesPointingAtZone: names,
+    },
+    ...(creation.picture && { picture: creation.picture }),
+    hash,
+    input: {
+      environment: creation.input.environment,
+      zone,
+      bucket: facts.bucket,
+      spec,
+      facts,
+      sourceZone,
+      backup,
+    },
+    provide: async () => creation.provide?.(),
+    done: recoveredText,
+  });
+}
+
+function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState, spec: ZoneSpec): string[] {
+  const droppedResources = (source.manifest.spec.resources ?? [])
+    .map(({ name }) => name)
+    .filter((name) => !spec.resources?.some((own) => own.name === name));
+  const { zone, sourceZone } = outline;
+  const lost = [
+    ...OTHER_ZONE_NOTES,
+    'the contents of data volumes and local disks, and hosts outside EC2',
+    'the locks and data that services keep in service discovery',
+    'logs and metrics',
+    `CAs and keys: ${zone} gets new ones, so the certificates, tokens and kubeconfigs of ${sourceZone} do not work in it`,
+    ...(droppedResources.length === 0
+      ? []
+      : [`the "resources" of ${sourceZone} that this zone file lacks: ${droppedResources.join(', ')}`]),
+    'everything that was written after the backup',
+  ];
+  return [
+    recoveryPlanLines(outline, source).join('\n'),
+    ['Does not come back', ...lost.map((line) => `  ${line}`)].join('\n'),
+    names.length === 0
+      ? `Traffic: the environment's DNS records move only when you run "zonewright zone promote ${zone}".`
+      : `Traffic: ${names.join(', ')} still point at the name of ${zone}, so requests arrive as soon as it is up, before its services run. Other names move only with "zonewright zone promote ${zone}".`,
+    `Note: ${ACTIVE_AT_ONCE_NOTE}.`,
+  ];
+}
+
+const recoveredText = (report: RecoveryReport): string =>
+  [
+    `${report.zone} is recovered from ${report.backup} in ${recoveryTimeText(report)}`,
+    ...recoveredContentLines(report),
+    `send it traffic with "zonewright zone promote ${report.zone}"`,
+  ].join('\n');

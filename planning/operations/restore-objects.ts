@@ -1,0 +1,156 @@
+import { WorkflowFailedError, type Client } from '@temporalio/client';
+import type { z } from 'zod';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { trySign } from '../../connections/proofs.ts';
+import { startSubject } from '../../domain/approvals/proof.ts';
+import { HOUR } from '../../domain/durations.ts';
+import type { Backup } from '../../domain/etcd/catalogue.ts';
+import { skippedChecksText } from '../../domain/etcd/proof.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { objectPlanLines, skippedCount, type ObjectRestorePlan } from '../../domain/objects/plan.ts';
+import {
+  ACTIVE_AT_ONCE_NOTE,
+  objectListText,
+  OTHER_ZONE_NOTES,
+  type RestoreObjectsResult,
+} from '../../domain/objects/summary.ts';
+import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { chooseBackup, listZoneBackups } from '../etcd/backups.ts';
+import { formatDuration } from '../../clients/terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { operationRequest, type OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+export interface RestoreObjectsOptions {
+  readonly namespace?: string | undefined;
+  readonly allNamespaces?: boolean | undefined;
+  readonly fromZone?: string | undefined;
+}
+
+type Request = z.output<typeof objectRestoreRequest>;
+
+/** Plans a restore of objects. Only the zone's border can compare them, so this takes a workflow and some time. */
+export async function prepareRestoreObjects(
+  sources: RequestDependencies,
+  name: string,
+  wanted: string,
+  options: RestoreObjectsOptions,
+): Promise<OperationRequest<'RestoreObjects'>> {
+  const scope = scopeOf(options);
+  const { context } = sources;
+  const manifest = await findActiveZone(name, context);
+  await assertBordersSupportOperation(context, manifest, { type: 'RestoreObjects' });
+  const { zone, environment } = manifest;
+  const { fromZone: sourceZone = zone } = options;
+  const isFit = ({ state }: Backup): boolean => state === 'proven';
+  const all = await listZoneBackups(context, sourceZone);
+  const found = chooseBackup(all, wanted, sourceZone, { isFit, what: 'proven backup' });
+  const { backup } = found;
+  const request = { zone, bucket: context.store.bucket, backup, sourceZone, ...scope };
+  sources.progress(`comparing backup ${backup} with ${zone} on its border`);
+  const plan = await queryObjectRestorePlan(await sources.temporal(), request);
+  const { writes: _writes, ...shown } = plan;
+  const { created, overwritten, unchanged, unreadable } = plan;
+  const names = { zone, sourceZone, backup, ...scope };
+  const counts = { created: 0, overwritten: 0, unchanged: unchanged.count, skipped: skippedCount(plan) };
+  return operationRequest({
+    type: 'RestoreObjects',
+    id: `restore-objects-${zone}`,
+    question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${manifest.domain}?`,
+    plan: planText(manifest, found, request, plan),
+    destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
+    document: { ...names, ...shown },
+    hash: plan.hash,
+    input: { ...request, environment },
+    already:
+      created.count + overwritten.count + unreadable.count === 0
+        ? { ...names, ...counts, failed: { count: 0, first: [] } }
+        : undefined,
+    done: restoredText,
+  });
+}
+
+function scopeOf({ namespace, allNamespaces = false }: RestoreObjectsOptions): {
+  readonly namespace?: string;
+} {
+  if ((namespace === undefined) !== allNamespaces)
+    throw new ClientError(EXIT.usage, 'Cannot tell which objects to restore', {
+      expectation: 'either --namespace or --all-namespaces',
+    });
+  return namespace === undefined ? {} : { namespace: parse(namespaceNameSchema, namespace, '--namespace') };
+}
+
+/** Unlike other queries it is never cut short, because the workflow has a copy of the backup to delete. */
+export async function queryObjectRestorePlan(client: Client, request: Request): Promise<ObjectRestorePlan> {
+  const { zone } = request;
+  if ((await queryClusterResources(client, zone)) === undefined)
+    throw new ClientError(
+      EXIT.failed,
+      `Cannot restore objects into zone "${zone}": its Temporal worker or its API server is not responding`,
+    );
+  const type = 'PlanObjectRestore';
+  // Under an approval policy, the workflow copies another zone's backup only for a verified user.
+  const prove = async (workflowId: string) =>
+    (await trySign(client, startSubject({ workflowId, type }, request))).proof;
+  const handle = await startQueryWorkflow(client, type, request, 6 * HOUR, prove);
+  const outcome = await (handle.result() as Promise<ObjectRestorePlan>).catch((error: unknown) => {
+    if (!(error instanceof WorkflowFailedError)) throw error;
+    return new ClientError(EXIT.refused, reasonOf(error.cause));
+  });
+  await deleteQueryWorkflow(client, handle.workflowId);
+  if (outcome instanceof ClientError) throw outcome;
+  return outcome;
+}
+
+const scopeFlag = (namespace: string | undefined): string =>
+  namespace === undefined ? '--all-namespaces' : `--namespace ${namespace}`;
+
+function planText(
+  { domain, createdAt }: ZoneManifest,
+  { backup, startedAt, state, claim, proofs: [proof] }: Backup,
+  { zone, sourceZone, namespace }: Request,
+  plan: ObjectRestorePlan,
+): string {
+  const what = namespace === undefined ? 'all Kubernetes objects' : `namespace ${namespace}`;
+  const isOtherZone = sourceZone !== zone || claim?.zoneCreatedAt !== createdAt;
+  const age = formatDuration(Date.now() - Date.parse(startedAt));
+  const { created, overwritten } = plan;
+  return [
+    `restore ${what} into ${domain}, plan ${plan.hash.slice(0, 12)}`,
+    `from      ${backup} of ${claim?.domain ?? sourceZone}, ${age} old`,
+    ...(state === 'partly proven'
+      ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
+      : []),
+    ...objectPlanLines(plan),
+    'keeps     objects that exist only in the zone; Events, Leases and Nodes are never restored',
+    ...(isOtherZone
+      ? [...OTHER_ZONE_NOTES, ACTIVE_AT_ONCE_NOTE]
+      : ['a backup does not hold the contents of volumes']
+    ).map((note) => `note      ${note}`),
+    ...(overwritten.count > 0
+      ? [
+          `first     take and prove a safety backup; restoring it with ${scopeFlag(namespace)} brings back what was overwritten`,
+        ]
+      : []),
+    created.count + overwritten.count > 0
+      ? 'an abort does not undo what is already written'
+      : 'nothing to restore',
+  ].join('\n');
+}
+
+function restoredText(result: RestoreObjectsResult): string {
+  const { zone, backup, namespace, created, overwritten, unchanged, skipped, failed, safety } = result;
+  return [
+    `${namespace === undefined ? 'the objects' : `namespace ${namespace}`} of ${backup} restored into ${zone}: ${created} created, ${overwritten} overwritten, ${unchanged} unchanged, ${skipped} skipped`,
+    ...(failed.count === 0 ? [] : [`${failed.count} not restored: ${objectListText(failed, '; ')}`]),
+    ...(safety === undefined
+      ? []
+      : [
+          `to bring back what was overwritten: zonewright etcd restore ${zone} ${safety} ${scopeFlag(namespace)}`,
+        ]),
+  ].join('\n');
+}

@@ -1,0 +1,127 @@
+import { withAws } from '../../connections/aws.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { resumeCommandLine } from '../../domain/pki/rotation.ts';
+import { phasesOf, type RotationPhase, type RotationTarget } from '../../domain/pki/rotation-names.ts';
+import {
+  planRotation,
+  rotationWorkflowId,
+  type RotationPlan,
+  type RotationRequest,
+} from '../../domain/rotate-keys.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import {
+  assertBordersSupportOperation,
+  describeImageTags,
+  findMachineReleaseVersions,
+} from '../zones/releases.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+export interface RotateOptions {
+  readonly targets?: RotationRequest['targets'] | undefined;
+  readonly resume?: boolean | undefined;
+  readonly until?: RotationPhase | undefined;
+  readonly restartPods?: boolean | undefined;
+}
+
+/** Plans a rotation, or the rest of the one that is under way. */
+export async function prepareRotateKeys(
+  { context }: RequestDependencies,
+  name: string,
+  { targets = [], resume = false, until, restartPods = true }: RotateOptions,
+): Promise<OperationRequest<'RotateKeys'>> {
+  if (resume === targets.length > 0)
+    throw new ClientError(EXIT.usage, `Cannot rotate the keys of zone "${name}"`, {
+      expectation: 'either what to replace, such as "kubernetes-ca" or "all", or --resume',
+    });
+  const manifest = await findActiveZone(name, context);
+  const request = { targets: [...targets], restartPods, ...(until && { until }) };
+  const plan = await withAws(context, async (aws) =>
+    planRotation(manifest, request, {
+      releases: await findMachineReleaseVersions(aws, manifest),
+      imageTags: (await describeImageTags(aws, [manifest.imageId])).get(manifest.imageId),
+      services: (await readZoneStateForManifest(aws, context.store.bucket, manifest)).recorded,
+    }),
+  );
+  await assertBordersSupportOperation(context, manifest, { type: 'RotateKeys' });
+  const { zone, domain, hash } = plan;
+  return operationRequest({
+    type: 'RotateKeys',
+    id: rotationWorkflowId(zone),
+    question: `Rotate ${plan.targets.join(', ')} of ${domain}?`,
+    plan: rotationPlanText(plan),
+    document: plan,
+    hash,
+    input: { environment: manifest.environment, zone, bucket: context.store.bucket, ...request },
+    done: (result) => resultText(result, plan.services),
+  });
+}
+
+const PHASE_SUMMARIES: Readonly<Record<RotationPhase, string>> = {
+  trust: 'create the new keys, and accept them besides the old ones',
+  use: 'switch to the new keys',
+  drop: 'stop accepting the old keys',
+};
+
+/** What a user must know before a phase, by target. */
+const EFFECTS: Readonly<Record<RotationPhase, Partial<Record<RotationTarget, string>>>> = {
+  trust: {},
+  use: {
+    'kubernetes-ca': 'kubeconfigs from before the rotation stop working',
+    'ssh-hosts-ca': 'SSH configurations from before the rotation stop working',
+    'service-account': 'pods and the Secrets of service accounts get new tokens',
+  },
+  drop: {
+    'kubernetes-ca': 'client certificates from the old Kubernetes CA are refused',
+    'service-account': 'tokens that the old key signed are refused, including copies outside the cluster',
+    'secrets-encryption': 'every Secret is rewritten; the old key stays in the zone store for older backups',
+  },
+};
+
+export function rotationPlanText(plan: RotationPlan): string {
+  const { domain, targets, phases, left, directors, borders, workers, services, hash } = plan;
+  const phaseLines = phases.flatMap((phase) => {
+    const effects = [
+      phase === phasesOf(targets)[0] &&
+        targets.includes('machine-keys') &&
+        'each machine replaces its private keys',
+      phase === 'use' &&
+        plan.restartPods &&
+        'Deployments, DaemonSets and StatefulSets whose pods know only the old CA are restarted',
+      ...targets.map((target) => EFFECTS[phase][target]),
+    ];
+    return [`${phase}: ${PHASE_SUMMARIES[phase]}`, ...effects.flatMap((line) => (line ? [`  ${line}`] : []))];
+  });
+  const revokesNothing = targets.includes('machine-keys') && phasesOf(targets).length === 1;
+  return [
+    `${plan.resumes ? 'resume rotating' : 'rotate'} ${targets.join(', ')} of ${domain}, plan ${hash.slice(0, 12)}`,
+    ...phaseLines,
+    `in each phase, the units that use these keys restart: on ${[...directors, ...borders].join(', ')} in turn, then on the worker nodes (${workers.flat().length}), ${workers[0]?.length ?? 0} at a time`,
+    ...(directors.length < 3
+      ? ['the zone has fewer than three directors, so its Kubernetes API may pause in each phase']
+      : []),
+    ...(revokesNothing
+      ? ['the old certificates stay valid until they expire; to revoke them, rotate "all"']
+      : []),
+    ...(services.length > 0 ? [`restart these services after each phase: ${services.join(', ')}`] : []),
+    ...(left.length > 0 ? [`stops before: ${left.join(', ')}`] : []),
+  ].join('\n');
+}
+
+function resultText(
+  { zone, targets, phases, left, backup }: OperationResult<'RotateKeys'>,
+  services: readonly string[],
+): string {
+  const next = [
+    ...services.map((service) => `zonewright service restart ${zone} ${service}`),
+    // A recovery set holds the zone's keys, so only a new backup can bring back the new ones.
+    ...(left.length > 0 ? [resumeCommandLine(zone)] : backup ? [] : [`zonewright etcd backup ${zone}`]),
+  ];
+  const saved = backup ? `; backup ${backup} holds the new keys` : '';
+  const done = left.length > 0 ? `finished phase "${phases.at(-1)}" for` : 'rotated';
+  return [
+    `${done} ${targets.join(', ')} of ${zone}${saved}${next.length > 0 ? '; next:' : ''}`,
+    ...next.map((line) => `  ${line}`),
+  ].join('\n');
+}

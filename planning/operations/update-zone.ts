@@ -1,0 +1,225 @@
+import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { isEqualJson } from '../../domain/hash.ts';
+import { withKubernetesDefaults, withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
+import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
+import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
+import { readExistingZoneSpec } from '../zones/read-spec.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { prepareZoneSpecForUpdate } from '../input/credentials-in-files.ts';
+import { documentName, type UserDocument } from '../input/yaml-file.ts';
+import { buildBakeOperationRequest } from './bake-ami.ts';
+import { assertImageAndInstanceTypesAvailable, assertQuotaForJoins } from './node-join.ts';
+import { machineDestructionLines } from './node-remove.ts';
+import { operationRequest, type OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { drawPlan } from '../../clients/pictures/plan.ts';
+import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
+import { readPrices } from '../account/prices.ts';
+import {
+  costsBeforeAndAfterUpdate,
+  machineChangesInUpdate,
+  updatePlanText,
+  type UpdateImpact,
+} from '../updates/update-plan.ts';
+import {
+  prepareSettingsUpdate,
+  type PreparedSettings,
+  type SettingsOptions,
+} from '../updates/update-settings.ts';
+import { settingsPlanLines } from '../updates/update-settings-text.ts';
+import { assertEtcdQuotaApplies } from '../updates/etcd-quota.ts';
+import {
+  assertImageVersionsFit,
+  assertVersionCanChange,
+  findRemovedApiUses,
+} from '../updates/kubernetes-upgrade.ts';
+import { findMissingAutomation } from '../../domain/missing-automation.ts';
+
+export interface UpdateOptions extends SettingsOptions {
+  /** Also move to the image that the zone's recipe currently builds. */
+  readonly image?: boolean;
+  /** Like `image`, but bakes it again with the distribution's security updates. */
+  readonly securityUpdates?: boolean;
+}
+
+/** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
+export async function prepareUpdateZone(
+  sources: RequestDependencies,
+  zoneFile: UserDocument,
+  { image = false, securityUpdates = false, ...options }: UpdateOptions = {},
+): Promise<OperationRequest<'UpdateZone'>> {
+  const read = await readExistingZoneSpec(zoneFile);
+  const file = documentName(zoneFile);
+  const { context, tool: resolveTool, progress: onProgress } = sources;
+  assertSpecMatchesContext(read.spec, context, file);
+  const manifest = await findActiveZone(zoneName(read.spec.zone), context);
+  const given = withKubernetesDefaults(
+    prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress),
+    manifest.spec.kubernetes,
+  );
+  assertVersionCanChange(manifest, given, file);
+  if (securityUpdates) assertImageIsFromRecipe(given, file);
+  await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
+  // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
+  // would otherwise replace every machine.
+  const keepsImage = !image && !securityUpdates && namesSameImage(given, manifest.spec);
+  const settings = await prepareSettingsUpdate(
+    sources,
+    manifest,
+    { file, written: read.spec, spec: given },
+    { ...options, keepsImage },
+  );
+  const { spec } = settings;
+  const { missing, warnings } = await findMissingAutomation(sources.temporal, manifest);
+  const wanted = { ...settings.request, spec, ...(missing.length > 0 && { missing }) };
+  const prices = await readPrices(context.prices);
+  return withAws(context, async (aws) => {
+    const found =
+      keepsImage && !settings.needsImage
+        ? undefined
+        : await resolveZoneImage(context, aws, { ...read, spec }, file, {
+            resolveTool,
+            onProgress,
+            securityUpdates,
+          });
+    const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
+    const planned = (id: string) => planUpdate(manifest, { ...wanted, imageId: id }, nodeUserData);
+    const update = planned(imageId);
+    if (found !== undefined) await assertImageVersionsFit(aws, manifest, { spec, imageId }, found.bake);
+    await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
+    const joins = update.moves.flatMap(({ join = [] }) => join);
+    await assertImageAndInstanceTypesAvailable(
+      aws,
+      { ...manifest, spec: withKubernetesSettings(manifest.spec, spec.kubernetes), imageId },
+      joins,
+      found,
+    );
+    const consequences = {
+      costs: costsBeforeAndAfterUpdate(update, manifest, prices),
+      quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
+      services: await drainedBy(update, aws, context.store.bucket, manifest),
+      removedApis: await findRemovedApiUses(sources, aws, manifest, update),
+      ...(update.moves.some(({ remove }) => remove?.role === 'worker') && {
+        lostData: await (
+          await import('../zones/destruction-impact.ts')
+        ).workerDataLines(sources, manifest.zone),
+      }),
+    };
+    const provide = async () => {
+      await settings.provide();
+      await uploadRecipeForExternalHosts(context, spec, found?.bake);
+    };
+    const request = (id: string, plan = planned(id)) =>
+      requestOf(manifest, { ...wanted, imageId: id }, plan, context.store.bucket, consequences, {
+        ...settings,
+        provide,
+        notes: [...settings.notes, ...warnings.map((text) => `note: ${text}`)],
+      });
+    const initial = request(imageId, update);
+    if (found?.bake === undefined || found.imageId !== undefined) return initial;
+    const bake = buildBakeOperationRequest(sources, found.bake);
+    const plan = `${initial.plan}\nthe image is baked by ${bake.id}`;
+    return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+  });
+}
+
+/** A recipe yields another image for each Kubernetes version. */
+const namesSameImage = (one: ZoneSpec, other: ZoneSpec): boolean =>
+  isEqualJson(one.image, other.image) && one.kubernetes.version === other.kubernetes.version;
+
+function assertImageIsFromRecipe({ image }: ZoneSpec, file: string): void {
+  if (image.recipe !== undefined) return;
+  const expected =
+    'a "recipe", which --security-updates bakes again; or run "zonewright image bake RECIPE --security-updates" and put the new image\'s id here';
+  throw new InvalidInput(file, [{ path: 'image', value: image, expected }]);
+}
+
+/**
+ * Returns the joins that need additional quota: the machines that the update adds or, if there are none, the one extra
+ * worker node that runs during a replacement.
+ */
+function addedBy({ moves }: UpdatePlan): JoinPlan[] {
+  const more = moves.flatMap(({ join, remove }) => (join && !remove ? [join] : []));
+  const surge = moves.flatMap(({ join }) => (join?.machine.role === 'worker' ? [join] : [])).slice(0, 1);
+  return (more.length > 0 ? more : surge).slice(moves.filter(({ join }) => !join).length);
+}
+
+/** Services on worker nodes that will be removed. A service without a recorded placement may be on any node. */
+async function drainedBy(
+  { moves }: UpdatePlan,
+  aws: AwsClients,
+  bucket: string,
+  manifest: ZoneManifest,
+): Promise<string[]> {
+  const removedWorkers = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
+  if (removedWorkers.length === 0) return [];
+  const { readZoneStateForManifest } = await import('../services/zone-state.ts');
+  const { recorded } = await readZoneStateForManifest(aws, bucket, manifest);
+  return Object.entries(recorded).flatMap(([service, { placement }]) =>
+    placement === undefined || removedWorkers.some((machine) => machine in placement.nodes) ? [service] : [],
+  );
+}
+
+function hostVolumesLines({ spec: before }: ZoneManifest, { spec: after }: UpdateRequest): string[] {
+  const wanted = after.hostVolumes ?? [];
+  if (isEqualJson(before.hostVolumes ?? [], wanted)) return [];
+  return [`hostVolumes becomes: ${wanted.join(', ') || 'none'}`];
+}
+
+const NOT_ENCRYPTED_NOTE =
+  'note: Secrets are not encrypted at rest; to encrypt them, set "kubernetes.encryptSecrets: true" in the zone file';
+
+function requestOf(
+  manifest: ZoneManifest,
+  wanted: UpdateRequest,
+  plan: UpdatePlan,
+  bucket: string,
+  consequences: UpdateImpact,
+  { provide, lines, notes }: Pick<PreparedSettings, 'provide' | 'lines' | 'notes'>,
+): OperationRequest<'UpdateZone'> {
+  const { zone, environment, domain } = manifest;
+  const { rules, moves, hash } = plan;
+  const hasNoResourceChanges =
+    rules.length + moves.length + plan.labels.length === 0 &&
+    (plan.watch ?? plan.backups ?? plan.tags ?? plan.settings ?? plan.encryption) === undefined;
+  const machines = hasNoResourceChanges
+    ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
+    : updatePlanText(plan, manifest, consequences, [
+        ...lines,
+        ...settingsPlanLines(manifest, wanted, plan.settings),
+      ]);
+  const isDone = hasNoResourceChanges && isEqualJson(manifest.spec, wanted.spec);
+  return operationRequest({
+    type: 'UpdateZone',
+    id: `update-${zone}`,
+    question: `Change ${domain}?`,
+    plan: [
+      machines,
+      ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
+      ...hostVolumesLines(manifest, wanted),
+      ...notes,
+      ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
+    ].join('\n'),
+    destroys: [
+      ...moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),
+      ...(consequences.lostData ?? []),
+    ],
+    picture: () => drawPlan(wanted.spec, machineChangesInUpdate(plan, manifest)),
+    document: { ...plan, ...consequences },
+    hash,
+    input: { environment, zone, bucket, ...wanted },
+    provide,
+    ...(isDone ? { already: { zone, joined: [], removed: [] } } : {}),
+    done: ({ joined, removed }) =>
+      `${domain} matches its file; joined: ${namesOf(joined)}; removed: ${namesOf(removed)}`,
+  });
+}
+
+const namesOf = (machines: readonly string[]): string => machines.join(', ') || 'none';

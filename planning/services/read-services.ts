@@ -1,0 +1,76 @@
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { imageName } from '../../domain/services/spec/attributes.ts';
+import {
+  assertDockerOptionsTranslate,
+  servicesDeprecationNotes,
+  withoutUnrunnableServices,
+} from '../../domain/compat/deprecated-services.ts';
+import type { ServiceSpec } from '../../domain/services/spec/service.ts';
+import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { nearestWord } from '../../domain/text/spelling.ts';
+import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
+
+/**
+ * Reads `services.yml`.
+ *
+ * @throws {InvalidInput} naming file, path, value and what was expected
+ */
+export async function readServices(file: UserDocument): Promise<ServicesSpec> {
+  const path = documentName(file);
+  const written = await readYamlFile(file, 'the services', servicesSchema);
+  // Plans and records index plain objects by service name, where "constructor" would find the inherited function.
+  if (Object.hasOwn(written ?? {}, 'constructor'))
+    throw new InvalidInput(path, [
+      {
+        path: 'constructor',
+        value: 'constructor',
+        expected: 'another name for the service: this one is reserved',
+      },
+    ]);
+  for (const note of servicesDeprecationNotes(written)) printDeprecationWarning(`${path}: ${note}`);
+  const services = parse(servicesSchema, withoutUnrunnableServices(written), path);
+  assertDockerOptionsTranslate(written, path);
+  return services;
+}
+
+/**
+ * Returns the service's spec with its container images replaced.
+ *
+ * @param images each `<container>=<image>`, or just `<image>` for a single-container service
+ * @throws {InvalidInput} for an unknown container or a malformed image name
+ */
+export function withContainerImages(
+  service: string,
+  spec: ServiceSpec,
+  images: readonly string[],
+): ServiceSpec {
+  const names = spec.containers.map(({ name }) => name);
+  const chosen = new Map(images.map((given) => parseImageOption(service, names, given)));
+  const containers = spec.containers.map((one) => ({ ...one, image: chosen.get(one.name) ?? one.image }));
+  return { ...spec, containers };
+}
+
+function parseImageOption(
+  service: string,
+  names: readonly string[],
+  given: string,
+): [container: string, image: string] {
+  const [first = '', second] = given.split('=', 2);
+  const [container, image] = second === undefined ? [names[0] ?? '', first] : [first, second];
+  const refuse = (value: string, expected: string): InvalidInput =>
+    new InvalidInput(`the image of "${service}"`, [{ path: '--image', value, expected }]);
+  if (second === undefined && names.length !== 1)
+    throw refuse(given, `<container>=<image>, where <container> is one of ${names.join(', ')}`);
+  if (!names.includes(container)) {
+    const nearest = nearestWord(container, names);
+    throw refuse(
+      container,
+      nearest === undefined ? `a container: ${names.join(', ')}` : `did you mean "${nearest}"?`,
+    );
+  }
+  const read = imageName.safeParse(image);
+  if (!read.success) throw refuse(image, read.error.issues[0]?.message ?? 'the name of a container image');
+  return [container, read.data];
+}

@@ -1,0 +1,79 @@
+/** Starts, reads and stops a zone's watch: the workflow that automatically replaces failed machines. */
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
+import { formatDuration } from '../../domain/durations.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import {
+  ZONE_WATCH_WORKFLOW_TYPE,
+  zoneWatchWorkflowId,
+  zoneWatchStoreKey,
+  zoneWatchStartOptions,
+  serializeZoneWatch,
+  type StoredZoneWatchInput,
+  type ZoneWatchStatus,
+  type AutoReplaceRules,
+} from '../../domain/zone/operations/watch.ts';
+import { machineStateText } from '../../domain/zone/state/witnesses.ts';
+import type { AwsClients } from '../../connections/aws.ts';
+import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
+
+type S3 = Pick<AwsClients, 's3'>;
+
+/** Whether failed machines of a zone are replaced automatically, and by which rules. Unwatched zones have no rules. */
+export type AutoReplaceState = { readonly zone: string; readonly watched: boolean } & Partial<
+  Pick<StoredZoneWatchInput, 'approvedBy' | keyof AutoReplaceRules>
+>;
+
+/** Starts the ZoneWatch workflow, which replaces failed machines. It supersedes a running one, so new rules apply. */
+export async function startZoneWatch(client: Client, aws: S3, watch: StoredZoneWatchInput): Promise<void> {
+  await writeObjectText(aws, watch.bucket, zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
+  await client.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
+}
+
+/** Stops a zone's ZoneWatch workflow. Returns false if none was running. */
+export async function stopZoneWatch(
+  client: Client,
+  aws: S3,
+  { bucket, zone }: Pick<StoredZoneWatchInput, 'bucket' | 'zone'>,
+  reason: string,
+): Promise<boolean> {
+  await deleteObject(aws, bucket, zoneWatchStoreKey(zone));
+  try {
+    await client.workflow.getHandle(zoneWatchWorkflowId(zone)).terminate(reason);
+    return true;
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+}
+
+/** Reads the status of a zone's ZoneWatch workflow from its memo. Returns `null` if none is running. */
+export async function readZoneWatchStatus(client: Client, zone: string): Promise<ZoneWatchStatus | null> {
+  try {
+    const { status, memo } = await client.workflow.getHandle(zoneWatchWorkflowId(zone)).describe();
+    return status.name === 'RUNNING' ? ((memo?.['watch'] as ZoneWatchStatus | undefined) ?? null) : null;
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return null;
+    throw error;
+  }
+}
+
+export const autoReplaceRulesText = ({
+  afterMs,
+  most,
+  approvedBy,
+}: AutoReplaceRules & Pick<StoredZoneWatchInput, 'approvedBy'>): string =>
+  `a machine that is down for ${formatDuration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
+
+/** Formats the status of a ZoneWatch workflow as lines of text: its rules, and the machines that are down. */
+export const autoReplaceStatusLines = (watched: ZoneWatchStatus): string[] => [
+  autoReplaceRulesText(watched),
+  ...watched.off.map(
+    (one) =>
+      `${one.machine} is ${machineStateText(one)} since ${formatTime(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
+  ),
+  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(rewordForDisplay),
+];
+
+const failureSuffix = (failure: string | undefined): string =>
+  failure === undefined ? '' : `, and was not replaced: ${failure}`;
