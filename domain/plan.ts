@@ -38,7 +38,7 @@ export type PlannedStep = {
     readonly role?: string;
     /** Tags in addition to the ownership tags. */
     readonly tags?: Readonly<Record<string, string>>;
-    /** Progress text, e.g. "creating VPC 172.16.0.0/23". Most plans hash it, so reword it in `rewordForDisplay` instead. */
+    /** Progress text, e.g. "creating VPC 172.16.0.0/23". */
     readonly summary: string;
     /** True for a resource shared between zones, such as a delegation set. It is reused if it exists, and never destroyed. */
     readonly shared?: boolean;

@@ -7,6 +7,7 @@ import type { Backup } from './etcd/catalogue.ts';
 import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
+import { planForApproval, withReleasedHash } from './plan-hash.ts';
 import { planDrill, type KnownZone } from './recovery/drill.ts';
 import { assertNamesZone, planRecovery } from './recovery/plan.ts';
 import type { RecoverySource, RecoverySourceName } from './recovery/source.ts';
@@ -120,8 +121,11 @@ export const planners = {
     });
   },
 
-  CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlannerDependencies) => {
-    const plan = planZone(spec, facts, userData.node);
+  CreateZone: async (
+    { spec, facts, approvedPlan }: InputOf<'CreateZone'>,
+    { userData }: PlannerDependencies,
+  ) => {
+    const plan = planForApproval({ approvedPlan }, () => planZone(spec, facts, userData.node));
     return { ...plan, ...(needsWorkerNodeBatches(spec) ? splitIntoWorkerNodeBatches(plan) : {}) };
   },
 
@@ -139,7 +143,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    const plan = planUpdate(manifest, request, userData.node);
+    const plan = planForApproval(request, () => planUpdate(manifest, request, userData.node));
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
     return { ...plan, outline: summarizeUpdatePlan(plan) };
@@ -148,7 +152,10 @@ export const planners = {
   MigrateZone: async (
     { zone, ...request }: InputOf<'MigrateZone'>,
     { userData, sources }: PlannerDependencies,
-  ) => planMigration(await sources.manifest(zone), request, userData.node),
+  ) => {
+    const manifest = await sources.manifest(zone);
+    return planForApproval(request, () => planMigration(manifest, request, userData.node));
+  },
 
   UpgradeZone: async (
     { zone, ...request }: InputOf<'UpgradeZone'>,
@@ -157,11 +164,15 @@ export const planners = {
     const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
-    return planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node);
+    return planForApproval(request, () =>
+      planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node),
+    );
   },
 
-  NodeJoin: async ({ zone, ...request }: InputOf<'NodeJoin'>, { userData, sources }: PlannerDependencies) =>
-    planJoin(await sources.manifest(zone), request, userData.node),
+  NodeJoin: async ({ zone, ...request }: InputOf<'NodeJoin'>, { userData, sources }: PlannerDependencies) => {
+    const manifest = await sources.manifest(zone);
+    return planForApproval(request, () => planJoin(manifest, request, userData.node));
+  },
 
   NodeRemove: async (
     { zone, machine, ...request }: InputOf<'NodeRemove'>,
@@ -175,7 +186,10 @@ export const planners = {
   NodeReplace: async (
     { zone, ...request }: InputOf<'NodeReplace'>,
     { userData, sources }: PlannerDependencies,
-  ) => planMachineReplacement(await sources.manifest(zone), request, userData.node),
+  ) => {
+    const manifest = await sources.manifest(zone);
+    return planForApproval(request, () => planMachineReplacement(manifest, request, userData.node));
+  },
 
   MaintainEtcd: async (input: InputOf<'MaintainEtcd'>, { sources }: PlannerDependencies) =>
     planEtcdMaintenance(await sources.manifest(input.zone), input),
@@ -189,8 +203,10 @@ export const planners = {
     });
   },
 
-  LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) =>
-    planLabels(await sources.manifest(zone), await sources.ground(zone), request),
+  LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) => {
+    const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
+    return planForApproval(request, () => planLabels(manifest, zoneState, request));
+  },
 
   EtcdRestore: async (
     { zone, backup, recover, onlyIfLost, avoid, approvedPlan }: InputOf<'EtcdRestore'>,
@@ -204,15 +220,19 @@ export const planners = {
       ? undefined
       : withNamedOutages(await sources.controlPlane(manifest), manifest, avoid);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
-    const plan = planRestore(manifest, found, userData.node, observed);
+    const plan = planForApproval({ approvedPlan }, () =>
+      planRestore(manifest, found, userData.node, observed),
+    );
     if (!observed || approvedPlan === undefined || approvedPlan === plan.hash) return { ...plan, seen };
     const { directors, borders } = observed;
-    const earlier = planRestore(manifest, found, userData.node, { directors, borders, bordersFirst: true });
+    const earlier = withReleasedHash(() =>
+      planRestore(manifest, found, userData.node, { directors, borders, bordersFirst: true }),
+    );
     return { ...(earlier.hash === approvedPlan ? earlier : plan), seen };
   },
 
   RecoverZone: async (
-    { zone, spec, facts, sourceZone, backup }: InputOf<'RecoverZone'>,
+    { zone, spec, facts, sourceZone, backup, approvedPlan }: InputOf<'RecoverZone'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     assertNamesZone(zone, spec);
@@ -221,10 +241,9 @@ export const planners = {
       backup,
       secrets: [signInSecretName(zone)],
     });
-    return planRecovery(
-      source,
-      { spec, facts, image: await sources.imageTags(facts.imageId) },
-      userData.node,
+    const image = await sources.imageTags(facts.imageId);
+    return planForApproval({ approvedPlan }, () =>
+      planRecovery(source, { spec, facts, image }, userData.node),
     );
   },
 
@@ -234,7 +253,7 @@ export const planners = {
   ) => {
     const source = await sources.recoverySource({ zone, backup });
     const [zones, image] = [await sources.zones(), await sources.imageTags(source.manifest.imageId)];
-    return planDrill({ source, zones, image }, request, userData.node);
+    return planForApproval(request, () => planDrill({ source, zones, image }, request, userData.node));
   },
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {

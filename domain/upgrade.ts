@@ -1,4 +1,4 @@
-import { canonicalJson, sha256Hex } from './hash.ts';
+import { hashPlan } from './plan-hash.ts';
 import { planFirstServices, plannedManifest } from './services/plan/new-zone.ts';
 import { recordedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
 import { ZonewrightError } from './errors.ts';
@@ -83,7 +83,7 @@ export function planUpgrade(
     soakMs,
     ...(carryObjects ? { carryObjects } : {}),
   };
-  return { ...plan, hash: sha256Hex(canonicalJson({ upgrade: plan })) };
+  return { ...plan, hash: hashPlan({ upgrade: plan }) };
 }
 
 /** @throws {ZonewrightError} `Conflict` if the zone has data volumes or hosts, which the new zone would not get */

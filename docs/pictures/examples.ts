@@ -14,7 +14,6 @@ import {
   type MachineView,
 } from '../../planning/zones/machines.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 
@@ -68,8 +67,7 @@ function exampleZone(): string {
 function exampleTimeline(): string {
   const record = recordOf(RECORDED);
   const operation = operationSummaryFromRecord(record);
-  // The recorded history has the step summaries of an earlier release.
-  const steps = record.steps.map((step) => ({ ...step, summary: rewordForDisplay(step.summary) }));
+  const { steps } = record;
   return drawTimeline({ operation, steps, record }, Date.parse(operation.endedAt ?? ''));
 }
 

@@ -71,7 +71,7 @@ export function planBake(input: BakePlanInput): BakePlan {
         step: IMAGE_STEP,
         kind: 'image',
         name: `zonewright-${content.recipe.name}-${id}`,
-        summary: `making an image of the stopped builder`,
+        summary: 'creating an AMI from the stopped builder',
         plan: {
           instanceId: output(BUILDER_STEP),
           imageName: `zonewright-${content.recipe.name}-${id}`,
@@ -248,7 +248,7 @@ function network({ availabilityZone }: BakeInfrastructure, name: string): Planne
         ingress: [],
         egress: [{ protocol: '-1', peer: { cidr: '0.0.0.0/0' }, description: 'packages and the zone store' }],
       },
-      summary: 'opening the way out',
+      summary: 'allowing outbound traffic',
     },
   ];
 }

@@ -1,7 +1,7 @@
 /** Plans a new zone from a backup, and refuses everything that would make it fail after the zone has been created. */
 import { InvalidInput, ZonewrightError } from '../errors.ts';
-import { canonicalJson, sha256Hex } from '../hash.ts';
 import { requireObjectSource } from '../objects/source.ts';
+import { hashPlan } from '../plan-hash.ts';
 import { planFirstServices, plannedManifest } from '../services/plan/new-zone.ts';
 import type { RollPlan } from '../services/plan/roll.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
@@ -93,7 +93,7 @@ export function planRecovery(
   };
   // The date is left out, because the catalogue corrects it when a later backup shows that a clock was wrong.
   const approved = { ...outline, backupStartedAt: null, snapshot: backup.snapshot?.sha256, specs: services };
-  return { outline: { ...outline, hash: sha256Hex(canonicalJson({ recovery: approved })) }, services };
+  return { outline: { ...outline, hash: hashPlan({ recovery: approved }) }, services };
 }
 
 /** The child operations address the zone by its name, and create it from its specification. */

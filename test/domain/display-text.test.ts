@@ -12,21 +12,6 @@ import { withManifestEntry } from '../../domain/zone/state/manifest.ts';
 import { recordedService } from './recorded-service.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from '../decisions/zones.ts';
-import { planOf } from './zone-fixtures.ts';
-
-const { steps } = planOf();
-const summaryOf = (id: string): string => steps.find(({ step }) => step === id)?.summary ?? '';
-
-test('a step summary keeps its hashed text and is reworded for display', () => {
-  const summary = summaryOf('machines/worker-0/discovery');
-  assert.equal(summary, 'letting worker-0 into discovery');
-  assert.equal(rewordForDisplay(summary), 'registering worker-0 in service discovery');
-  assert.equal(rewordForDisplay(summaryOf('pki/etcd')), 'creating the etcd CA');
-});
-
-test('a summary without a rewording is displayed unchanged', () => {
-  assert.equal(rewordForDisplay(summaryOf('network/vpc')), 'creating VPC 172.16.6.0/23');
-});
 
 const APP = { name: 'app', image: 'app:1', port: 80 };
 

@@ -9,7 +9,7 @@ import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import { dependenciesOf, dependencyLayers, resolveOutputs, type PlannedStep } from '../../domain/plan.ts';
 import { resources, type Kind, type PlanOf } from '../../domain/resources/index.ts';
-import { canonicalPlanJson, planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
+import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
 import { formatZonePlan } from '../../domain/zone/operations/print-plan.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
@@ -82,10 +82,13 @@ test('the plan of the example has a border, a director and two workers', async (
   );
 });
 
-test('the hash covers exactly the whole plan', () => {
+test('the hash covers the whole plan, except the summaries of its steps', () => {
   const plan = planOf();
-  assert.equal(plan.hash, sha256Hex(canonicalPlanJson(plan)));
-  assert.equal(canonicalPlanJson(plan), canonicalJson(JSON.parse(canonicalPlanJson(plan))));
+  const { hash, steps, ...rest } = plan;
+  assert.equal(
+    hash,
+    sha256Hex(canonicalJson({ ...rest, steps: steps.map((step) => ({ ...step, summary: undefined })) })),
+  );
   const hashes = [
     planOf({ zone: 4 }),
     planOf({ border: { instanceType: 't3.large' } }),

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
+import { withReleasedHash, hashPlan } from '../../domain/plan-hash.ts';
 import { withDeprecatedServiceChangeFields } from '../../planning/compat/json-fields.ts';
 import { type PlannerDependencies, planners } from '../../domain/planners.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
@@ -11,6 +12,7 @@ import { planUpdate } from '../../domain/zone/operations/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
+import { hashOf } from './hashed-plans.ts';
 
 /** Computed by the code of 0.2.0 from the same zone and service. */
 const RELEASED = {
@@ -84,10 +86,32 @@ suite('hashes of service plans', () => {
 test('an update that replaces every machine of a zone of 0.2.0 has the hash that 0.2.0 computes', () => {
   const file = new URL('../fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json', import.meta.url);
   const manifest = JSON.parse(readFileSync(file, 'utf8')) as ZoneManifest;
-  const { hash } = planUpdate(
-    manifest,
-    { spec: manifest.spec, imageId: 'ami-0fedcba9876543210' },
-    nodeUserData,
+  const { hash } = withReleasedHash(() =>
+    planUpdate(manifest, { spec: manifest.spec, imageId: 'ami-0fedcba9876543210' }, nodeUserData),
   );
   assert.equal(hash, '9699eac4daa07f42999fb90e7c3bca5d65072820714fd9c80e4c98d024a642c2');
+});
+
+/** Printed by `hashOf` in a checkout of 0.3.0. */
+const WITH_SUMMARIES = {
+  create: '19e62fd3cab132ff33fc9d70c25c9b3932181ae52348b18391d4f88cabc06f8c',
+  join: '30c1d07887a3f04fb5dc50f5aea2132dc682ed9b7830e1db15134d6eec85dc7f',
+  host: '8b6d9d6ab2e4c37adf79a1bc4ce7ce2d546fa41a829cdd99f32ec4520b749625',
+  replace: '5b9e921200b3d89306a5d4be2c0d4cd345cd316f1ae9f5b12f4fed231b3f73cc',
+  label: '15a1e9339f0e89de9153e2be0c1757d3c7b3a468eee88ead991d845155306131',
+  update: '37fe265fedb7c4a6ca5d572063db7a19b283db3365f446e0500edce499f4ba39',
+  upgrade: '3eb23257be521def24234103219c5130a8983eaac4748d63545ed6ffc54aab7c',
+  restore: '95f0e9339556437447ba7c0264825c9a9e15e0ed42dc3b80683064f73c732e39',
+};
+
+for (const [name, released] of Object.entries(WITH_SUMMARIES))
+  test(`the hash that 0.3.0 computes is accepted, and no other: ${name}`, async () => {
+    assert.equal(await hashOf(name, released), released);
+    assert.equal(await hashOf(name, 'another'), await hashOf(name));
+  });
+
+test('rewording a summary at any depth does not change the hash of a plan', () => {
+  const planWith = (summary, plan) => ({ moves: [{ steps: [{ step: 'a', kind: 'vpc', summary, plan }] }] });
+  assert.equal(hashPlan(planWith('one', 1)), hashPlan(planWith('other', 1)));
+  assert.notEqual(hashPlan(planWith('one', 1)), hashPlan(planWith('one', 2)));
 });

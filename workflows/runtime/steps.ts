@@ -4,7 +4,6 @@
  */
 import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/workflow';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import {
   dependenciesOf,
@@ -91,9 +90,7 @@ async function applySteps(
   assertPlanApproved(operation);
   const refs = new Map<string, Ref>(options.refs ?? []);
   if (options.inRuns) for (const [step, ref] of stepOutputsFromEarlierRuns(operation)) refs.set(step, ref);
-  const steps = all
-    .filter(({ step }) => !refs.has(step))
-    .map((step) => ({ ...step, summary: rewordForDisplay(step.summary) }));
+  const steps = all.filter(({ step }) => !refs.has(step));
   let begun = 0;
   const running = new Map<string, Promise<void>>();
   const lowest = operation.undos.nextLayer;

@@ -27,7 +27,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
     kind: 'delegation-set',
     name: 'zonewright',
     shared: true,
-    summary: 'looking for the delegation set of the account',
+    summary: "finding or creating the account's delegation set",
     // Each account has one delegation set. Later zones find it by this caller reference.
     plan: { callerReference: delegationSetCallerReference(layout.facts.accountId) },
   },
@@ -61,7 +61,7 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
     kind: 'dns-records',
     name: domain,
     role: 'border',
-    summary: `writing the names ${known.join(', ')} and ${borders.map(({ name }) => name).join(', ')}`,
+    summary: `creating DNS records for ${known.join(', ')} and ${borders.map(({ name }) => name).join(', ')}`,
     plan: {
       hostedZoneId: output(HOSTED_ZONE_STEP),
       records: [
@@ -97,7 +97,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
       kind: 'dns-records',
       name: domain,
       role: 'director',
-      summary: `writing the name ${name}`,
+      summary: `creating DNS records for ${name}`,
       plan,
     },
   ];
@@ -121,7 +121,7 @@ export function planApiServerDnsRecords(
       kind: 'dns-records',
       name: `${domain}-${name}`,
       role,
-      summary: `leading director.${domain} to ${name}`,
+      summary: `pointing director.${domain} at ${name}`,
       plan: { hostedZoneId: output(HOSTED_ZONE_STEP), records },
       after: [after],
     },

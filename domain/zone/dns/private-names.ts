@@ -42,7 +42,7 @@ export function privateDnsRecordSteps(
       kind: 'dns-records',
       name: `${domain}-${name}`,
       role,
-      summary: `naming ${name} in the private hosted zone`,
+      summary: `creating private DNS records for ${name}`,
       plan: { hostedZoneId: output(PRIVATE_ZONE), records },
     },
   ];

@@ -1,4 +1,4 @@
-import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { hashPlan } from '../../plan-hash.ts';
 import { validateSteps, type PlannedStep, type StepName } from '../../plan.ts';
 import { iamSteps, certificateAuthoritySteps } from '../steps/access-steps.ts';
 import type { ZoneAddresses } from '../layout/addresses.ts';
@@ -93,13 +93,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };
   validateSteps(plan.steps);
-  return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
-}
-
-/** The text whose SHA-256 is the plan's hash. */
-export function canonicalPlanJson(plan: ZonePlan): string {
-  const { hash: _, ...rest } = plan;
-  return canonicalJson(rest);
+  return { ...plan, hash: hashPlan(plan) };
 }
 
 /** Waits until the zone's domain is delegated. No machine boots before that. */

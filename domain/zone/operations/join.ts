@@ -1,8 +1,8 @@
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
-import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { ExternalHost } from '../../hosts.ts';
 import { cidrContains, parseCidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
+import { hashPlan } from '../../plan-hash.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { asWorkerHost } from '../steps/host-steps.ts';
 import { joiningDirectorConfig, withEtcdMemberSteps } from '../steps/director-steps.ts';
@@ -138,7 +138,7 @@ export function buildFinalJoinPlan(
     steps,
     uses,
   };
-  return { ...plan, hash: sha256Hex(canonicalJson({ join: plan })) };
+  return { ...plan, hash: hashPlan({ join: plan }) };
 }
 
 /**

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
-import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { hashPlan } from '../../plan-hash.ts';
 import type { PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import type { Placement } from '../../resources/service-placement.ts';
@@ -89,7 +89,7 @@ export function planLabels(
     ),
     admission: { ...found, ref: found.ref, plan: { node, instanceId, labels: next } },
   };
-  return { ...plan, hash: sha256Hex(canonicalJson({ label: plan })) };
+  return { ...plan, hash: hashPlan({ label: plan }) };
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Plans the migration of a zone that an earlier release created. Directors and worker nodes are not replaced. */
-import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { ZonewrightError } from '../../errors.ts';
+import { hashPlan } from '../../plan-hash.ts';
 import type { PlannedStep } from '../../plan.ts';
 import { certificateAuthoritySteps } from '../steps/access-steps.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
@@ -104,7 +104,7 @@ export function planMigration(
     borders,
     register,
     bootstrap,
-    hash: sha256Hex(canonicalJson({ migrate })),
+    hash: hashPlan({ migrate }),
   };
 }
 

@@ -3,6 +3,7 @@ import type { SnapshotRecord } from '../../etcd/backup.ts';
 import { isProven, type Backup } from '../../etcd/catalogue.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { MachineConfigInput } from '../../machine-config.ts';
+import { hashPlan } from '../../plan-hash.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../../plan.ts';
 import { restoreEncryptsSecrets } from './encrypt-secrets.ts';
 import { assertRestoreHasNoGenesisHost } from './genesis.ts';
@@ -127,7 +128,7 @@ export function planRestore(
     zoneCreatedAt: about.createdAt,
     snapshot: { key, versionId, sha256, bytes, nonce, lastRevision },
   };
-  return { ...plan, hash: sha256Hex(canonicalJson({ restore: plan })) };
+  return { ...plan, hash: hashPlan({ restore: plan }) };
 }
 
 type Directors = Pick<RestorePlan, 'old' | 'machine' | 'recovery'>;
@@ -215,7 +216,7 @@ function directorSteps(
     ...common,
     step: stopInstanceStepId(old.machine),
     kind: 'instance-halt',
-    summary: `halting ${old.machine}, which is kept until the zone works again`,
+    summary: `stopping ${old.machine}, which is kept until the zone works again`,
     plan: { instanceId: old.instanceId },
     after: [certificatesStep(machine.name)],
     undoneLast: true,
@@ -227,7 +228,7 @@ function directorSteps(
       ...common,
       step: snapshotCopyStepId(machine.name),
       kind: 'snapshot-copy',
-      summary: `giving ${machine.name} the snapshot to start from`,
+      summary: `copying the etcd snapshot to ${machine.name}`,
       plan: {
         bucket: facts.bucket,
         from: { key, versionId },

@@ -1,8 +1,9 @@
 /** Plans the update of a zone to a changed zone file: worker nodes, labels, and the plan as a whole. */
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../errors.ts';
-import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
+import { isEqualJson } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { ownProperty } from '../../input/parse.ts';
+import { hashPlan } from '../../plan-hash.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { selectorForMachineResources, machineStepIdPrefix } from '../layout/machine-names.ts';
 import {
@@ -327,9 +328,7 @@ export function planUpdate(
     !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
-  const hash = sha256Hex(
-    canonicalJson({ update, rules, labels, tags, spec: given, imageId, encryption, settings, missing }),
-  );
+  const hash = hashPlan({ update, rules, labels, tags, spec: given, imageId, encryption, settings, missing });
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   return {

@@ -201,7 +201,7 @@ const STATEMENTS_BY_ROLE: Readonly<
 };
 
 const KEY_SUMMARIES: Readonly<Record<string, string>> = {
-  [SERVICE_ACCOUNT_KEY.id]: 'making the key of service accounts',
+  [SERVICE_ACCOUNT_KEY.id]: 'creating the service account signing key',
   [SECRETS_ENCRYPTION_KEY.id]: 'creating the key that encrypts Secrets',
 };
 
@@ -215,7 +215,7 @@ export const certificateAuthoritySteps = (layout: ZoneLayout): PlannedStep[] =>
     step: certificateAuthorityStepId(id),
     kind: 'authority',
     name: `${layout.domain}-${id}`,
-    summary: KEY_SUMMARIES[id] ?? `making the ${id} authority`,
+    summary: KEY_SUMMARIES[id] ?? `creating the ${id} CA`,
     plan: {
       bucket: layout.facts.bucket,
       prefix: certificateAuthoritiesFolder(layout),

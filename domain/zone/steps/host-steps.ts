@@ -32,7 +32,7 @@ export function asWorkerHost(
     if (step.kind === 'route') return { ...step, plan: { ...step.plan, target } };
     if (step.kind !== 'instance') return step;
     return invitation(layout, machine, host, {
-      summary: `waiting for the host at ${host.address} to come with its token`,
+      summary: `waiting for the host at ${host.address} to run its join script`,
       after: routes.map((route) => route.step),
     });
   };

@@ -109,7 +109,7 @@ const elasticIp = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   kind: 'elastic-ip-association',
   name: nameOf(layout, machine),
   role: machine.role,
-  summary: `giving ${machine.name} its Elastic IP`,
+  summary: `associating the Elastic IP of ${machine.name}`,
   plan: {
     allocationId: output(borderAddressStep(machine.slot)),
     networkInterfaceId: output(instanceStep(machine.name), 'networkInterfaceId'),
@@ -180,7 +180,7 @@ const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   kind: 'discovery-member',
   name: nameOf(layout, machine),
   role: machine.role,
-  summary: `letting ${machine.name} into discovery`,
+  summary: `registering ${machine.name} in service discovery`,
   plan: {
     machine: machine.name,
     instanceId: output(instanceStep(machine.name)),
@@ -203,7 +203,7 @@ const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   kind: 'node-admission',
   name: nameOf(layout, machine),
   role: machine.role,
-  summary: `waiting for node ${machine.name} and letting it take work`,
+  summary: `waiting for node ${machine.name} and making it schedulable`,
   plan: {
     node: plannedNodeName(machine.name, machine.role),
     instanceId: output(instanceStep(machine.name)),

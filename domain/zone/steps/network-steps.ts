@@ -59,7 +59,7 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     step: 'network/s3-endpoint',
     kind: 's3-endpoint',
     name: layout.domain,
-    summary: 'giving the private subnets their way to S3',
+    summary: 'creating the S3 gateway endpoint',
     plan: {
       vpcId: output(VPC_STEP),
       region: layout.spec.region,

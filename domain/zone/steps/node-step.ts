@@ -17,7 +17,7 @@ export function withKubernetesNodeStep(
     kind: 'node',
     name: `${layout.domain}-${name}`,
     role,
-    summary: `waiting until Kubernetes knows ${name}`,
+    summary: `waiting for ${name} to register with Kubernetes`,
     plan: { node: plannedNodeName(name, role), instanceId: output(instanceStep(name)) },
     undoneLast: true,
   };

@@ -20,7 +20,7 @@ export function persistentResourceSteps({ domain }: ZoneLayout, machine: Machine
     ...common,
     step,
     kind: 'data-volume',
-    summary: `creating the volume of ${of} of ${name} in ${availabilityZone}`,
+    summary: `creating the ${of} volume of ${name} in ${availabilityZone}`,
     plan: { availabilityZone, encrypted: true, volume },
   });
   if (dataVolume !== undefined) return [volumeAt(dataVolumeStep(name), 'data', dataVolume)];
