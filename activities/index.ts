@@ -227,6 +227,7 @@ const createMutations = (
     planStore(clients.s3, settings.bucket),
     createPlannerDependencies(clients, settings.bucket),
     createCompatibilityChecks(clients, settings.bucket),
+    settings.recheck,
   ),
   ...servicesRecordMutations(clients),
   ...storeMutations(clients, settings),

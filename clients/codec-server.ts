@@ -10,7 +10,7 @@ import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
 import type { ZonewrightContext } from '../connections/contexts.ts';
-import { ClientError, EXIT } from '../connections/errors.ts';
+import { ClientError } from '../connections/errors.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 
 export const PASSWORD_VARIABLE = 'ZONEWRIGHT_CODEC_PASSWORD';
@@ -36,7 +36,7 @@ export async function serveCodec(options: CodecServerOptions): Promise<{ server:
   const { listen, tls } = options;
   const [, host, port] = /^(\[[\da-f:]+\]|[\w.-]+):(\d{1,5})$/i.exec(listen) ?? [];
   if (host === undefined || Number(port) > 65_535)
-    throw new ClientError(EXIT.usage, `Cannot listen at "${listen}"`, {
+    throw new ClientError('usage', `Cannot listen at "${listen}"`, {
       expectation: 'host:port, e.g. "127.0.0.1:8888"',
     });
   assertProtected(options);
@@ -46,7 +46,7 @@ export async function serveCodec(options: CodecServerOptions): Promise<{ server:
   server.listen(Number(port), host.replace(/^\[|\]$/g, ''));
   await once(server, 'listening').catch((cause: unknown) => {
     const expectation = 'an address of this machine and a free port; choose them with "--listen"';
-    throw new ClientError(EXIT.refused, `Cannot listen at "${listen}"`, { cause, expectation });
+    throw new ClientError('refused', `Cannot listen at "${listen}"`, { cause, expectation });
   });
   const scheme = tls === undefined ? 'http' : 'https';
   return { server, url: `${scheme}://${host}:${(server.address() as AddressInfo).port}` };
@@ -54,16 +54,16 @@ export async function serveCodec(options: CodecServerOptions): Promise<{ server:
 
 function assertProtected({ listen, password, tls, plaintext }: CodecServerOptions): void {
   if (password !== undefined && password.length < MIN_PASSWORD_LENGTH)
-    throw new ClientError(EXIT.usage, `The password in ${PASSWORD_VARIABLE} is too short`, {
+    throw new ClientError('usage', `The password in ${PASSWORD_VARIABLE} is too short`, {
       expectation: `at least ${MIN_PASSWORD_LENGTH} characters`,
     });
   if (LOOPBACK.test(listen)) return;
   if (password === undefined)
-    throw new ClientError(EXIT.usage, `Cannot decrypt payloads at "${listen}" without authentication`, {
+    throw new ClientError('usage', `Cannot decrypt payloads at "${listen}" without authentication`, {
       expectation: `a loopback address, or a password in ${PASSWORD_VARIABLE} or ${PASSWORD_VARIABLE}_FILE`,
     });
   if (tls === undefined && plaintext !== true)
-    throw new ClientError(EXIT.usage, `Cannot decrypt payloads at "${listen}" without TLS`, {
+    throw new ClientError('usage', `Cannot decrypt payloads at "${listen}" without TLS`, {
       expectation: '"--cert-file" and "--key-file", or "--plaintext" behind a proxy that terminates TLS',
     });
 }

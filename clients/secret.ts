@@ -1,6 +1,6 @@
 /** Reads a process's secrets from environment variables or files. */
 import { existsSync, readFileSync } from 'node:fs';
-import { ClientError, EXIT } from '../connections/errors.ts';
+import { ClientError } from '../connections/errors.ts';
 
 export type ProcessEnvironment = Readonly<Record<string, string | undefined>>;
 
@@ -14,7 +14,7 @@ export function readSecretFromEnv(env: ProcessEnvironment, name: string): string
   if (!file) return env[name]?.trim() || undefined;
   if (!existsSync(file)) {
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot read "${file}", which ${name}_FILE names: the file does not exist`,
     );
   }

@@ -7,7 +7,7 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import type { ZonewrightContext } from './contexts.ts';
-import { ClientError, EXIT } from './errors.ts';
+import { ClientError } from './errors.ts';
 import { awsConnectionOf, replicaConnectionOf, withReloadedCredentials, type Connection } from './roles.ts';
 import type { ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
@@ -160,10 +160,10 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
   if (UNREACHABLE.has(code) || UNREACHABLE.has(error.name)) {
     const { endpoint, region } = context.aws;
     const target = endpoint === undefined ? `AWS in "${region}"` : `"${endpoint}"`;
-    return new ClientError(EXIT.usage, `Cannot reach ${target} ${where}`, { cause: error });
+    return new ClientError('usage', `Cannot reach ${target} ${where}`, { cause: error });
   }
   if (BAD_CREDENTIALS.has(error.name)) {
-    return new ClientError(EXIT.usage, `Cannot use the AWS credentials of context "${context.name}"`, {
+    return new ClientError('usage', `Cannot use the AWS credentials of context "${context.name}"`, {
       cause: error,
       expectation: /multi-factor/.test(error.message)
         ? MFA_ADVICE
@@ -171,7 +171,7 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
     });
   }
   if (NOT_PERMITTED.has(error.name)) {
-    return new ClientError(EXIT.refused, `AWS denied the request ${where}`, { cause: error });
+    return new ClientError('refused', `AWS denied the request ${where}`, { cause: error });
   }
   return error;
 }

@@ -5,6 +5,7 @@
  *
  * Precedence: `ZONEWRIGHT_CONTEXT`, then `zonewright context use`, then a running sandbox.
  */
+import type { AwsCredentialIdentityProvider } from '@smithy/types';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -19,11 +20,13 @@ import { parse } from '../domain/input/parse.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
 import { printDeprecationWarning } from './deprecation.ts';
-import { ClientError, EXIT } from './errors.ts';
+import { ClientError } from './errors.ts';
 import { readFileUpToLimit } from './read-limited.ts';
 
 export interface ZonewrightContext extends ContextFile {
   readonly name: string;
+  /** Used instead of the credentials that the file selects. A Temporal worker passes those of its role. */
+  readonly awsCredentials?: AwsCredentialIdentityProvider;
 }
 
 /** The Temporal address and namespace that borders connect to, with the zone proxy's CA certificate if there is one. */
@@ -94,7 +97,7 @@ export function useContext(name: string): void {
 export function loadContext(name: string | undefined = currentContextName()): ZonewrightContext {
   if (name === undefined) {
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       'Cannot tell which context to use: none is selected and no sandbox is up',
       {
         expectation: '"zonewright sandbox up", or "zonewright init" and "zonewright context use <name>"',
@@ -106,7 +109,7 @@ export function loadContext(name: string | undefined = currentContextName()): Zo
 
 function sandboxContext(): ZonewrightContext {
   if (!sandboxIsUp()) {
-    throw new ClientError(EXIT.usage, 'Cannot use context "sandbox": no sandbox is up', {
+    throw new ClientError('usage', 'Cannot use context "sandbox": no sandbox is up', {
       expectation: 'a running sandbox; run "zonewright sandbox up" first',
     });
   }
@@ -117,7 +120,7 @@ function fileContext(name: string): ZonewrightContext {
   const path = contextPath(name);
   if (!/^[\w.-]+$/.test(name) || !existsSync(path)) {
     const known = contextNames();
-    throw new ClientError(EXIT.usage, `Cannot use context "${name}": no such context`, {
+    throw new ClientError('usage', `Cannot use context "${name}": no such context`, {
       expectation:
         known.length > 0 ? `one of ${known.join(', ')}` : `a file "${name}.yaml" in "${contextsFolder()}"`,
     });

@@ -13,14 +13,19 @@ export interface ClientErrorOptions {
   readonly expectation?: string;
 }
 
+/** `usage`: the request is invalid. `refused`: it is valid, but not possible or not permitted now. */
+export type ClientErrorKind = Exclude<keyof typeof EXIT, 'done'>;
+
 export class ClientError extends Error {
+  readonly kind: ClientErrorKind;
   readonly exitCode: ExitCode;
   readonly expectation: string | undefined;
 
-  constructor(exitCode: ExitCode, message: string, options: ClientErrorOptions = {}) {
+  constructor(kind: ClientErrorKind, message: string, options: ClientErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'ClientError';
-    this.exitCode = exitCode;
+    this.kind = kind;
+    this.exitCode = EXIT[kind];
     this.expectation = options.expectation;
   }
 }

@@ -1,7 +1,7 @@
 /** Checks whether Temporal workers are polling the task queues that an operation waits on. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import { workerVersions, type WorkerVersion } from './deployments.ts';
-import { ClientError, EXIT } from './errors.ts';
+import { ClientError } from './errors.ts';
 
 /** Temporal's `TaskQueueType`. */
 export const TASK_QUEUE_TYPES = { workflows: 1, activities: 2 } as const;
@@ -57,7 +57,7 @@ export function queuesWithWaitingTasks({ taskQueue, raw }: Described, sinceMs = 
 
 /** The error for a task queue that has no live worker. */
 export const noPollerError = (queue: string): ClientError =>
-  new ClientError(EXIT.failed, `No Temporal worker is polling task queue "${queue}"`, {
+  new ClientError('failed', `No Temporal worker is polling task queue "${queue}"`, {
     expectation:
       'a running Temporal worker for this task queue; in the sandbox, "zonewright sandbox up" restarts stopped workers',
   });

@@ -8,6 +8,7 @@ import {
 import { isSessionOfRole } from '../domain/aws/account-names.ts';
 import type { ContextFile, ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
+import type { ZonewrightContext } from './contexts.ts';
 import { awsProxySettings, type AwsProxySettings } from './proxy.ts';
 
 export interface Connection extends AwsProxySettings {
@@ -18,10 +19,17 @@ export interface Connection extends AwsProxySettings {
 }
 
 /** Connection settings for any AWS client. The SDK renews the session of an assumed role before it expires. */
-export function awsConnectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: WorkerRole): Connection {
+export function awsConnectionOf(
+  { aws, awsCredentials }: Pick<ZonewrightContext, 'aws' | 'awsCredentials'>,
+  role?: WorkerRole,
+): Connection {
   const { roles, permissionsBoundary: _, ...own } = aws;
   const RoleArn = role && roles?.[role];
-  const connection = { ...own, ...awsProxySettings() };
+  const connection = {
+    ...own,
+    ...awsProxySettings(),
+    ...(awsCredentials && { credentials: awsCredentials }),
+  };
   return RoleArn === undefined ? connection : { ...connection, credentials: () => assumeRole(own, RoleArn) };
 }
 

@@ -9,7 +9,7 @@ import { rememberContext } from './client-context.ts';
 import { defaultPayloadConverter } from '@temporalio/common';
 import { cancelIfConnectionClosed } from './closed-calls.ts';
 import type { ZonewrightContext } from './contexts.ts';
-import { ClientError, EXIT } from './errors.ts';
+import { ClientError } from './errors.ts';
 import type { EncryptionCodec } from './payloads/codec.ts';
 import { failureConverter } from './payloads/failure-converter.ts';
 import { loadPayloadCodec } from './payloads/keys.ts';
@@ -64,7 +64,7 @@ export async function connectTemporal(
 
 /** The error that clients and workers report when they cannot connect. */
 export function temporalUnreachableError({ name, temporal }: ZonewrightContext, cause: unknown): ClientError {
-  return new ClientError(EXIT.usage, `Cannot reach Temporal at "${temporal.address}" (context "${name}")`, {
+  return new ClientError('usage', `Cannot reach Temporal at "${temporal.address}" (context "${name}")`, {
     cause,
     expectation: temporal.embedded
       ? '"zonewright serve" running on this machine, because the context uses its embedded Temporal'

@@ -12,7 +12,7 @@ import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import forge from 'node-forge';
 import { DAY, HOUR } from '../domain/durations.ts';
-import { ClientError, EXIT } from './errors.ts';
+import { ClientError } from './errors.ts';
 import { hostOfAddress } from './served-certificate.ts';
 
 const CA_DAYS = 7_300;
@@ -66,7 +66,7 @@ function ensureCa({ caFile, caKeyFile }: ProxyCertificateFiles, now: number): Pr
   const expectation = 'the original key from a backup, because existing zones trust only that CA';
   if (!existsSync(caKeyFile)) {
     if (existsSync(caFile))
-      throw new ClientError(EXIT.usage, `Cannot use the CA "${caFile}": its key "${caKeyFile}" is missing`, {
+      throw new ClientError('usage', `Cannot use the CA "${caFile}": its key "${caKeyFile}" is missing`, {
         expectation,
       });
     writeAtomically(caKeyFile, generateKey(), 0o600);
@@ -74,11 +74,11 @@ function ensureCa({ caFile, caKeyFile }: ProxyCertificateFiles, now: number): Pr
   const keyPem = readFileSync(caKeyFile, 'utf8');
   const current = readCertificate(caFile);
   if (current?.checkPrivateKey(createPrivateKey(keyPem)) === false)
-    throw new ClientError(EXIT.usage, `Cannot use the CA "${caFile}": "${caKeyFile}" is not its key`, {
+    throw new ClientError('usage', `Cannot use the CA "${caFile}": "${caKeyFile}" is not its key`, {
       expectation,
     });
   if (current !== undefined && current.subject !== `CN=${CA_NAME[0]?.value}`)
-    throw new ClientError(EXIT.usage, `Cannot use the CA "${caFile}": zonewright did not create it`, {
+    throw new ClientError('usage', `Cannot use the CA "${caFile}": zonewright did not create it`, {
       expectation: 'no "zoneProxy.caKeyFile" if another CA issues the certificate of the zone proxy',
     });
   if (current === undefined || needsRenewal(current, now))
@@ -171,6 +171,6 @@ function writeAtomically(path: string, text: string, mode: number): void {
     writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
     renameSync(temporary, path);
   } catch (cause) {
-    throw new ClientError(EXIT.usage, `Cannot write "${path}" for the zone proxy`, { cause });
+    throw new ClientError('usage', `Cannot write "${path}" for the zone proxy`, { cause });
   }
 }

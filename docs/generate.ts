@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 
 const GENERATORS = [
+  'schema/operation-traits.ts',
   'schema/generate.ts',
   'docs/operations/generate.ts',
   'docs/pictures/architecture.ts',

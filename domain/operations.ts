@@ -30,6 +30,11 @@ export type StartInput<T extends OperationType> = z.input<(typeof operations)[T]
 /** The parsed input, as the workflow sees it. */
 export type InputOf<T extends OperationType> = z.output<(typeof operations)[T]['input']>;
 
+/** The short input, as a user writes it. */
+export type ShortInput<T extends OperationType> = z.input<(typeof operations)[T]['shortInput']>;
+/** A validated short input, with its defaults. */
+export type ParsedShortInput<T extends OperationType> = z.output<(typeof operations)[T]['shortInput']>;
+
 /** A child operation, described as it would be started on its own. Plain JSON. */
 export type ChildOperation = { readonly [T in OperationType]: ChildOperationOf<T> }[OperationType];
 

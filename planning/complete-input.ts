@@ -5,7 +5,8 @@ import {
   type PlanInputRequest,
   type PlannedInput,
 } from '../domain/operations/hand-written-inputs.ts';
-import { durationMs, planOperation } from './plan-operation.ts';
+import { durationMs } from './input/short-input.ts';
+import { planOperation } from './plan-operation.ts';
 import type { OperationRequest, OperationResult } from './request.ts';
 import { findRunningOperation, refuseDuplicate } from './running-operation.ts';
 import { planTextForApprover } from './plan-text.ts';

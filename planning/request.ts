@@ -1,9 +1,9 @@
 /** An operation request: the plan and input of an operation that is prepared but not yet started. */
-import type { Client, WorkflowHandle } from '@temporalio/client';
-import { operations, type OperationType, type StartInput } from '../domain/operations.ts';
+import type { OperationType, StartInput } from '../domain/operations.ts';
 import type { OperationInput } from '../domain/operations/definition.ts';
+import type { MachinePlan } from '../domain/zone/layout/layout.ts';
+import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 import type * as workflows from '../workflows/index.ts';
-import type { Requester } from '../clients/operations/start-options.ts';
 
 /** What an operation returns. */
 export type OperationResult<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
@@ -13,8 +13,14 @@ export type OperationSpecificInput<T extends OperationType> = T extends Operatio
   ? Omit<StartInput<T>, Exclude<keyof OperationInput, 'environment'>>
   : never;
 
-/** The part of a request that a client needs to show its plan and start it. */
-export interface StartableRequest {
+/** A machine in the drawing of a plan, and what happens to it. */
+export type MachineChange = readonly [
+  Pick<MachinePlan, 'name' | 'subnet' | 'privateIp' | 'instanceType'>,
+  'created' | 'replaced' | 'labelled' | 'deleted' | 'stays',
+];
+
+export interface OperationRequest<T extends OperationType = OperationType> {
+  readonly type: T;
   /** Workflow id. */
   readonly id: string;
   /** Confirmation prompt, e.g. `Remove worker-2 of zone03?`. */
@@ -27,17 +33,13 @@ export interface StartableRequest {
   readonly destroys?: readonly string[];
   /** Hash of the plan. The operation runs only a plan with the same hash. */
   readonly hash: string;
-  /** Starts the workflow. @param requestId idempotency key, to recognize a request that is delivered twice */
-  start(client: Client, starter: Requester, requestId?: string): Promise<WorkflowHandle>;
-}
-
-export interface RequestedOperation<T extends OperationType> extends Omit<StartableRequest, 'start'> {
-  readonly type: T;
   readonly input: OperationSpecificInput<T>;
   /** The plan as printed by `--json`. */
   readonly document: object;
-  /** Renders the plan as an SVG diagram. */
-  readonly picture?: () => string;
+  /** What a diagram of the plan shows. */
+  readonly drawing?: { readonly spec: ZoneSpec; readonly machines: readonly MachineChange[] };
+  /** A running operation to abort once this one has started. */
+  readonly supersedes?: { readonly id: string; readonly operation: string };
   /** Set if there is nothing to do: the result to report instead of starting the operation. */
   readonly already?: OperationResult<T> | undefined;
   /** Set if an image must be baked first. `then` builds the final request from the bake's result. */
@@ -51,28 +53,4 @@ export interface RequestedOperation<T extends OperationType> extends Omit<Starta
   log?(ended: AbortSignal): Promise<void>;
   /** Formats the result for the user. */
   done(result: OperationResult<T>): string;
-}
-
-export type OperationRequest<T extends OperationType = OperationType> = RequestedOperation<T> &
-  StartableRequest;
-
-/** Turns a prepared operation into a request with a `start` method. Every operation is started this way. */
-export function operationRequest<T extends OperationType>(
-  prepared: RequestedOperation<T>,
-): OperationRequest<T> {
-  // In an operation id, a dot separates the workflow id from the run. Backup names contain dots, so replace them.
-  const request = { ...prepared, id: prepared.id.replaceAll('.', '-') };
-  return {
-    ...request,
-    start: async (client, starter, requestId) => {
-      // No lock keeps two such operations apart, and Temporal refuses a duplicate only by its workflow id.
-      if (operations[request.type].conflicts === 'nothing') {
-        const { findUnderAnotherId, refuseDuplicate } = await import('./running-operation.ts');
-        refuseDuplicate(request.id, await findUnderAnotherId(client, request));
-      }
-      await request.provide?.();
-      const { startWorkflow } = await import('../clients/operations/start.ts');
-      return startWorkflow(client, request, starter, requestId);
-    },
-  };
 }

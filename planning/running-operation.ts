@@ -1,6 +1,6 @@
 /** Finds a running operation by its standard workflow id: the id that clients give it, such as `roll-zone03-web`. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
-import { ClientError, EXIT } from '../connections/errors.ts';
+import { ClientError } from '../connections/errors.ts';
 import type { OperationType } from '../domain/operations.ts';
 import { STANDARD_ID_MEMO } from '../domain/operations/hand-written-inputs.ts';
 import { operationIdOfRun, type WorkflowRunInfo } from '../domain/operations/operation-id.ts';
@@ -63,7 +63,7 @@ export function refuseDuplicate(id: string, running: RunningOperation | undefine
   if (running === undefined) return;
   const { workflowId } = running;
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot start "${id}": the same operation is already running as "${workflowId}"`,
     {
       expectation: `no such running operation; inspect it with "zonewright op show ${workflowId}"`,

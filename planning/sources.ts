@@ -1,5 +1,6 @@
 import type { Client } from '@temporalio/client';
 import type { ZonewrightContext } from '../connections/contexts.ts';
+import type { Cadence } from '../domain/schedules.ts';
 import type { ToolResolver } from './recipes/sources.ts';
 
 /** The dependencies needed to prepare an operation request. */
@@ -11,4 +12,14 @@ export interface RequestDependencies {
   readonly progress: (line: string) => void;
   /** Set if the operation's workflow is already running and plans itself, so that it does not count as another one. */
   readonly workflowId?: string | undefined;
+}
+
+/** What a front end adds to a short input. */
+export interface PlanningOptions {
+  /** Names the input in error messages. */
+  readonly what: string;
+  /** Set if the operation is to be scheduled instead of started. */
+  readonly cadence?: Cadence | undefined;
+  /** How many machines join, each in an operation of its own. */
+  readonly count?: number | undefined;
 }

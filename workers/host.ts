@@ -22,8 +22,8 @@ import {
 import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
-import { handWrittenInputActivities } from './hand-written-inputs.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
+import { workerPlanning } from './planning.ts';
 import { startProofStoreLoop } from './proof-store.ts';
 import { runStorePruningLoop } from './store-pruning.ts';
 import { payloadEncryptionOptions } from './payload-encryption.ts';
@@ -118,15 +118,17 @@ async function activitiesOf(
       ...lockManagerMutations(clients, temporal, stored),
       ...lockRequestMutations(clients, temporal, stored),
     };
+  const { activities, recheck } = workerPlanning(context, clients, temporal);
   return {
     ...createActivities(clients, {
       ...stored,
+      recheck,
       permissionsBoundary: aws.permissionsBoundary,
       dns: new DnsLookup(dns),
       replicaBucket: store.replica?.bucket,
     }),
     ...createTemporalActivities(clients, temporal, stored),
-    ...handWrittenInputActivities(context, clients, temporal),
+    ...activities,
   };
 }
 

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { loadContext } from '../connections/contexts.ts';
-import { ClientError, EXIT } from '../connections/errors.ts';
+import { ClientError } from '../connections/errors.ts';
 import { withImpliedLockManagerQueue } from './compat/deprecated-hosts.ts';
 import { WORKER_TASK_QUEUE_KINDS, runWorkers, type WorkerTaskQueueKind } from './host.ts';
 
@@ -26,7 +26,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const hosts = values.host.split(',');
   if (!hosts.every(isHost)) {
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `invalid --host "${values.host}": expected one or more of ${WORKER_TASK_QUEUE_KINDS.join(', ')}`,
     );
   }

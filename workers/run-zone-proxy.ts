@@ -3,7 +3,7 @@ import type { Connection } from '@temporalio/client';
 import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadContext } from '../connections/contexts.ts';
-import { ClientError, EXIT } from '../connections/errors.ts';
+import { ClientError } from '../connections/errors.ts';
 import { loadPayloadCodec } from '../connections/payloads/keys.ts';
 import { awsConnectionOf } from '../connections/roles.ts';
 import { temporalConnectionOptions, connectTemporal } from '../connections/temporal.ts';
@@ -26,7 +26,7 @@ export async function run(): Promise<never> {
   const { zoneProxy, temporal, store } = context;
   if (zoneProxy === undefined) {
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `cannot start the zone proxy: context "${context.name}" has no "zoneProxy"`,
     );
   }

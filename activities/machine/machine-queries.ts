@@ -22,8 +22,8 @@ import {
 } from '../../domain/zone/state/witnesses.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
+import { describeControlPlane } from '../../planning/zones/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { describeControlPlane } from '../cloud/aws/control-plane.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import { readZoneWatchSettings } from '../cloud/store/schedules.ts';
@@ -80,7 +80,7 @@ export const machineQueries = (
     const running = observed.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
     const mayRestore = manifest.spec.selfReplace?.restore === true && running.length < observed.length;
     const lostDirector = mayRestore
-      ? lostOnlyDirector(await describeControlPlane(ec2, manifest, abortSignal))
+      ? lostOnlyDirector(await describeControlPlane({ ec2 }, manifest, abortSignal))
       : undefined;
     return {
       ...(lostDirector === undefined ? {} : { lostDirector }),

@@ -24,7 +24,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { describeControlPlane } from '../cloud/aws/control-plane.ts';
+import { describeControlPlane } from '../../planning/zones/ec2-readers.ts';
 import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
@@ -38,6 +38,7 @@ import { readAllTextPagesOrThrow, readPlanOrThrow, type PlanStore } from '../clo
 import { readServicesSpecOrThrow, readActiveZoneState } from '../cloud/store/services.ts';
 import { recoveryPlanSources } from '../recovery/plan-sources.ts';
 import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
   readonly operation: string;
@@ -63,6 +64,7 @@ export const planMutations = (
   store: PlanStore,
   dependencies: PlannerDependencies,
   checks?: MachineCompatibilityChecks,
+  recheck?: ActivitySettings['recheck'],
 ) => ({
   /**
    * Computes an operation's plan once and stores it. Later calls return the stored plan, even on a worker of another
@@ -89,6 +91,7 @@ export const planMutations = (
     const plan = await planners[type](plannerInput as never, recorder.means);
     // A bake has no zone, and may start from any image.
     if (type !== 'BakeAmi') await checks?.afterPlanning(plannerInput.zone, plan);
+    await recheck?.(type, plannerInput, plan);
     const inputsHash = recorder.hash(plannerInput);
     const { text, texts } = serializePlanSplittingUserData(plan, { bucket: store.bucket, operation });
     if (stored !== undefined) {
@@ -162,7 +165,7 @@ export const createPlannerDependencies = (
       recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackupToRestore(s3, { bucket, zone, backup }, signalOf()),
       releases: (manifest) => listMachineSoftwareVersions({ ec2, s3 }, manifest, signalOf()),
-      controlPlane: (manifest) => describeControlPlane(ec2, manifest, signalOf()),
+      controlPlane: (manifest) => describeControlPlane({ ec2 }, manifest, signalOf()),
     },
   };
 };

@@ -4,11 +4,11 @@ import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { MAX_ZONES } from '../../domain/zone/layout/addresses.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { describeImageTags } from '../../planning/zones/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
-import { imageTags } from '../cloud/store/releases.ts';
 
 const signalOf = (): AbortSignal => Context.current().cancellationSignal;
 
@@ -26,5 +26,5 @@ export const recoveryPlanSources = (
     const found = await Promise.all(keys.map((key) => readManifest(s3, { bucket, key }, signalOf())));
     return found.flatMap((one) => one?.manifest ?? []);
   },
-  imageTags: async (imageId) => (await imageTags(ec2, [imageId], signalOf())).get(imageId),
+  imageTags: async (imageId) => (await describeImageTags({ ec2 }, [imageId], signalOf())).get(imageId),
 });

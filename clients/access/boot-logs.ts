@@ -4,7 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 import type { Instance } from '@aws-sdk/client-ec2';
 import { loadEc2Sdk, withAws, type AwsClients } from '../../connections/aws.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { listFolders, listObjects, readObjectText } from '../../connections/zone-store.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import {
@@ -19,7 +19,7 @@ import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { OPERATIONS_FOLDER } from '../../domain/store/operation-text.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { describeInstances } from '../../planning/account/instances.ts';
+import { describeInstances } from '../../planning/zones/ec2-readers.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { findZone } from '../../planning/zones/find-zone.ts';
 import { listZoneMachines } from '../../planning/zones/machines.ts';
@@ -44,7 +44,7 @@ export class BootLogs {
 
   /** The instances of a zone, newest first. EC2 lists a terminated one for about an hour. */
   async instancesOf(zone: string): Promise<BootedMachine[]> {
-    const instances = await describeInstances(this.#aws.ec2, [
+    const instances = await describeInstances(this.#aws, [
       { Name: `tag:${TAG_PREFIX}environment`, Values: [this.#environment] },
       { Name: `tag:${TAG_PREFIX}zone`, Values: [zone] },
     ]);
@@ -146,7 +146,7 @@ export async function findBootedMachine(
     if (found !== undefined) return found;
   }
   const names = [...new Set(known.map(({ machine }) => machine))].toSorted();
-  throw new ClientError(EXIT.usage, `Cannot find node "${name}" in zone "${zone}"`, {
+  throw new ClientError('usage', `Cannot find node "${name}" in zone "${zone}"`, {
     expectation:
       names.length === 0
         ? 'a zone that has launched a machine'
@@ -195,7 +195,7 @@ export async function streamJoinLog(
 }
 
 const noJoinLog = ({ zone, machine, instanceId }: BootedMachine): ClientError =>
-  new ClientError(EXIT.failed, `Cannot find a join log of "${machine}" (${instanceId}) in the zone store`, {
+  new ClientError('failed', `Cannot find a join log of "${machine}" (${instanceId}) in the zone store`, {
     expectation: `a machine that has reached the zone store and was not removed; ${
       isExternalHostId(instanceId)
         ? 'run "journalctl -u zonewright-join" on the host'

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { dirname, isAbsolute } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { waitForExit } from './foreground.ts';
 
 export interface Copy {
@@ -26,7 +26,7 @@ function parseOperand(word: string): Operand {
 }
 
 const usage = (message: string, expectation: string): ClientError =>
-  new ClientError(EXIT.usage, message, { expectation });
+  new ClientError('usage', message, { expectation });
 
 /**
  * Parses the sources and the destination, and checks the local ones.
@@ -91,5 +91,5 @@ export async function copyFiles(
     throw usage('Cannot copy with this "scp": it does not support SFTP', 'OpenSSH 8.7 or later');
   const reasons = stderr.trim().replaceAll(/^scp: /gm, '') || `scp exited with code ${code}`;
   const way = direction === 'upload' ? 'to' : 'from';
-  throw new ClientError(EXIT.failed, `Cannot copy ${way} "${node}": ${reasons}`);
+  throw new ClientError('failed', `Cannot copy ${way} "${node}": ${reasons}`);
 }

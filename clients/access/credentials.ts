@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import type { STSClient } from '@aws-sdk/client-sts';
 import { ActivityFailure, ApplicationFailure, WorkflowFailedError, type Client } from '@temporalio/client';
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { noPollerError } from '../../connections/pollers.ts';
 import { sealHeaders, signStsRequest } from '../../connections/proofs.ts';
 import { withTemporal } from '../../connections/session.ts';
@@ -50,7 +50,7 @@ export async function requestZoneCredentials(zone: string): Promise<ZoneCredenti
 function accessDeniedError(error: WorkflowFailedError): ClientError {
   let last: Error = error;
   while (last.cause instanceof Error) last = last.cause;
-  return new ClientError(EXIT.refused, last.message);
+  return new ClientError('refused', last.message);
 }
 
 /** Signs an STS request for this zone and key. The pki worker sends it to STS to verify the user's identity. */

@@ -1,7 +1,7 @@
 /** Runs a program in the foreground, sharing the CLI's terminal and passing on its exit code. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { text } from 'node:stream/consumers';
-import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
+import { ClientError, type ExitCode } from '../../connections/errors.ts';
 import type { Output } from '../terminal/output.ts';
 
 /** Runs a program and returns its exit code. With `--json`, the program's output is captured in the JSON document. */
@@ -31,7 +31,7 @@ export function waitForExit(child: ChildProcess): Promise<number> {
   process.on('SIGINT', ignore).on('SIGTERM', forward).on('SIGHUP', forward);
   const removeListeners = () => process.off('SIGINT', ignore).off('SIGTERM', forward).off('SIGHUP', forward);
   child.once('error', (cause) =>
-    reject(new ClientError(EXIT.usage, `Cannot run "${child.spawnargs[0]}"`, { cause })),
+    reject(new ClientError('usage', `Cannot run "${child.spawnargs[0]}"`, { cause })),
   );
   child.once('close', (code, signal) => resolve(code ?? (signal === 'SIGINT' ? 130 : 143)));
   return promise.finally(removeListeners);

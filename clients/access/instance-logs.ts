@@ -4,7 +4,7 @@ import { get } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { INSTANCE_NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
@@ -166,5 +166,5 @@ async function apiGet(
   if (response.statusCode === 200) return response;
   const reported = await text(response);
   const { message = reported } = JSON.parse(reported || '{}') as { message?: string };
-  throw new ClientError(EXIT.failed, `Cannot read the logs of the service instances: ${message}`);
+  throw new ClientError('failed', `Cannot read the logs of the service instances: ${message}`);
 }

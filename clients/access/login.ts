@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readProofPublicKey } from '../../connections/proofs.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { ActorDescription, Login } from '../../domain/access.ts';
@@ -41,7 +41,7 @@ const awsIdentity = (context: ZonewrightContext): Promise<Pick<Login, 'aws' | 'e
   }).catch((error: unknown) => {
     // The usual advice is to run this command.
     if (!(error instanceof ClientError) || error.expectation?.includes('context login') !== true) throw error;
-    throw new ClientError(error.exitCode, error.message, {
+    throw new ClientError(error.kind, error.message, {
       cause: error.cause,
       expectation: 'an SSO profile in "aws.profile" of the context, or valid credentials from another source',
     });
@@ -57,14 +57,14 @@ function runSsoLogin({ name, aws: { profile } }: ZonewrightContext): void {
   // The AWS CLI prints its instructions on stdout, which is reserved for the result.
   const { error, status, signal } = spawnSync('aws', args, { stdio: ['inherit', 2, 2] });
   if (error !== undefined) {
-    throw new ClientError(EXIT.usage, `Cannot log in to context "${name}": cannot run "aws"`, {
+    throw new ClientError('usage', `Cannot log in to context "${name}": cannot run "aws"`, {
       cause: error,
       expectation: 'version 2 of the AWS CLI on PATH, which logs in to an SSO profile',
     });
   }
   if (status !== 0) {
     throw new ClientError(
-      EXIT.failed,
+      'failed',
       `Cannot log in to context "${name}": "aws ${args.join(' ')}" ended with ${signal ?? `exit code ${status}`}`,
     );
   }

@@ -1,6 +1,6 @@
 /** Reads a machine's systemd journal over SSH. */
 import { spawn } from 'node:child_process';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { waitForExit } from './foreground.ts';
 import { readStreamLines } from './lines.ts';
@@ -46,7 +46,7 @@ export async function streamMachineLogs(
   const [code] = await Promise.all([waitForExit(child), read()]);
   // journalctl exits with 1 if nothing matches, which is not an error.
   if (code > 1 && !isInterrupted)
-    throw new ClientError(EXIT.failed, `Cannot read the systemd journal of "${machine.machine}"`);
+    throw new ClientError('failed', `Cannot read the systemd journal of "${machine.machine}"`);
 }
 
 interface JournalEntry {

@@ -1,5 +1,5 @@
 /** Finds the local programs that zone access needs: ssh and kubectl. */
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
 import type { ObtainOptions, Tool } from '../../toolchain/tool.ts';
 
@@ -21,7 +21,7 @@ export async function installSsh(options: ObtainOptions): Promise<void> {
 /** @throws {ClientError} when OpenSSH's client is not installed */
 export function requireSsh(): void {
   if (isOnPath('ssh')) return;
-  throw new ClientError(EXIT.usage, 'Cannot run "ssh": it is not on PATH', {
+  throw new ClientError('usage', 'Cannot run "ssh": it is not on PATH', {
     expectation: 'the OpenSSH client, e.g. from "apt-get install openssh-client"',
   });
 }

@@ -1,6 +1,6 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findOperationRecord } from '../operations/records.ts';
 import { findMachine, listZoneMachines } from '../../planning/zones/machines.ts';
@@ -27,14 +27,10 @@ export async function findInstanceIdOfRemovedMachine(
   // `findMachine` throws here, with an error that lists the zone's existing machines.
   if (id === undefined) return findMachine(manifest, name).instanceId;
   if (spec.monitoring === true) return id;
-  throw new ClientError(
-    EXIT.refused,
-    `Cannot read the systemd journal of "${name}": the machine was removed`,
-    {
-      expectation:
-        'a running machine, or a zone with "monitoring: true", whose border stores the logs of all machines',
-    },
-  );
+  throw new ClientError('refused', `Cannot read the systemd journal of "${name}": the machine was removed`, {
+    expectation:
+      'a running machine, or a zone with "monitoring: true", whose border stores the logs of all machines',
+  });
 }
 
 async function lastRemoved(

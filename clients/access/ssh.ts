@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { join as shellJoin } from 'shlex';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findZone } from '../../planning/zones/find-zone.ts';
 import {
@@ -48,7 +48,7 @@ export async function withSsh<T>(
   const entry = await requestZoneCredentials(manifest.zone);
   if (node !== undefined && entry.may !== 'cluster-admin')
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot connect to "${node}": ${entry.person} only has the role ${entry.may}`,
       {
         expectation: 'a user with the role "cluster-admin"; use "zone tunnel" to reach the API server',
@@ -76,7 +76,7 @@ function firstRunning(machines: readonly MachineState[]): MachineState {
   const found = machines.find(({ state }) => state === 'running');
   if (found !== undefined) return found;
   const [{ machine, state } = { machine: 'a border', state: 'gone' }] = machines;
-  throw new ClientError(EXIT.failed, `Cannot reach "${machine}": it is ${state}`);
+  throw new ClientError('failed', `Cannot reach "${machine}": it is ${state}`);
 }
 
 /** Quotes arguments so that the remote shell passes them on unchanged. */
@@ -86,7 +86,7 @@ export const quoteShellCommand = (words: readonly string[]): string => shellJoin
 function assertSshOpen({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {
   if (spec.border.sshFrom.length > 0) return;
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot connect to "${domain}": SSH is closed because "border.sshFrom" is empty`,
     {
       expectation:

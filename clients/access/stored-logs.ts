@@ -1,7 +1,7 @@
 /** Queries the logs that a monitored zone's border stores in VictoriaLogs, also for removed machines and services. */
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { requiredSubstrings } from '../../domain/logs/required-text.ts';
 import { POD_LOGS_DIR } from '../../domain/machines/logs.ts';
@@ -34,7 +34,7 @@ export async function streamStoredLogs(
   try {
     const response = await httpGet(`http://${address}/select/logsql/${pathOf(source, filter)}`, signal);
     if (response.statusCode !== 200)
-      throw new ClientError(EXIT.usage, `Cannot search the logs: ${(await text(response)).trim()}`);
+      throw new ClientError('usage', `Cannot search the logs: ${(await text(response)).trim()}`);
     for await (const line of readStreamLines(response)) onLine(lineOf(JSON.parse(line) as Row, machines));
   } catch (error) {
     if (!signal.aborted) throw error;

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { waitForExit } from './foreground.ts';
 import { apiTunnelPort, addZoneToKubeconfig, writeKubeconfig } from './kubeconfig.ts';
 import type { SshAccess } from './ssh.ts';
@@ -23,7 +23,7 @@ export async function openTunnel(
 ) {
   const { machine, sshArgs, folder, manifest, entry } = access;
   if (await isOpen(localPort))
-    throw new ClientError(EXIT.refused, `Cannot open a tunnel at port ${localPort}: the port is in use`, {
+    throw new ClientError('refused', `Cannot open a tunnel at port ${localPort}: the port is in use`, {
       expectation: 'a free port; choose one with "--port"',
     });
   const target = remotePort === undefined ? '127.0.0.1:6443' : `${machine.privateIp}:${remotePort}`;
@@ -34,7 +34,7 @@ export async function openTunnel(
   const state = { isOver: false };
   const ended = waitForExit(child).finally(() => (state.isOver = true));
   while (!state.isOver && !(await isOpen(localPort))) await Promise.race([ended, sleep(POLL_MS)]);
-  if (state.isOver) throw new ClientError(EXIT.failed, `Cannot open a tunnel to "${machine.machine}"`);
+  if (state.isOver) throw new ClientError('failed', `Cannot open a tunnel to "${machine.machine}"`);
   const file = join(folder, 'kubeconfig');
   writeKubeconfig(file, addZoneToKubeconfig({}, manifest.domain, `https://127.0.0.1:${localPort}`, entry));
   const env = { ...process.env, KUBECONFIG: file };

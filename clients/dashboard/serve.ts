@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { escapeXml } from '../pictures/svg.ts';
 import type { CliCommandRunner } from './commands.ts';
@@ -31,7 +31,7 @@ export async function serveDashboard(
   server.listen(port, '127.0.0.1');
   await once(server, 'listening').catch((cause: unknown) => {
     const expectation = 'a free port; choose one with "--port"';
-    throw new ClientError(EXIT.refused, `Cannot serve at port ${port}`, { cause, expectation });
+    throw new ClientError('refused', `Cannot serve at port ${port}`, { cause, expectation });
   });
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` };
 }

@@ -1,7 +1,7 @@
 /** What the steps of an import from the replica share. */
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { CopyRecord } from '../../domain/backups/replica.ts';
 
 /** One import: the copy, and the clients of both buckets. */
@@ -22,7 +22,7 @@ export const refusal = (
   expectation = ANOTHER_COPY,
   cause?: unknown,
 ): ClientError =>
-  new ClientError(EXIT.refused, `Cannot import backup "${backup}": ${problem}`, { expectation, cause });
+  new ClientError('refused', `Cannot import backup "${backup}": ${problem}`, { expectation, cause });
 
 export function assertChecksum(backup: string, what: string, actual: string, expected: string): void {
   if (actual !== expected)

@@ -1,6 +1,6 @@
 /** Pins and unpins backups. A pinned backup is exempt from the zone's retention rules. */
 import { loadContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { withBackupUnpinned, withBackupPinned, type BackupPin } from '../../domain/etcd/retention-record.ts';
 import {
@@ -24,7 +24,7 @@ export async function pinBackup(name: string, wanted: string, pin: BackupPin): P
   const found = chooseBackup(await listZoneBackups(context, zone), wanted, zone, fit);
   const { backup, state } = found;
   if (!isProven(found)) {
-    throw new ClientError(EXIT.refused, `Cannot pin backup "${backup}": it is ${state}`, {
+    throw new ClientError('refused', `Cannot pin backup "${backup}": it is ${state}`, {
       expectation: `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup}"`,
     });
   }

@@ -3,7 +3,7 @@ import { GetObjectCommand, ListObjectVersionsCommand, NoSuchBucket } from '@aws-
 import pMap from 'p-map';
 import { withReplicaAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { ReplicaSettings } from '../../domain/context.ts';
 import { backupFolder, backupsPrefix } from '../../domain/etcd/backup.ts';
 import {
@@ -21,7 +21,7 @@ type S3 = Pick<AwsClients, 's3'>;
 /** @throws {ClientError} if the context has no replica */
 export function requireReplica({ name, store }: ZonewrightContext): ReplicaSettings {
   if (store.replica !== undefined) return store.replica;
-  throw new ClientError(EXIT.usage, `Cannot use the replica: context "${name}" has none`, {
+  throw new ClientError('usage', `Cannot use the replica: context "${name}" has none`, {
     expectation: '"store.replica" in the context file, with the bucket, region and KMS key of the replica',
   });
 }
@@ -31,7 +31,7 @@ export function zoneNameOf({ environment }: ZonewrightContext, name: string): st
   const suffix = `.${environment.domain}`;
   const zone = name.endsWith(suffix) ? name.slice(0, -suffix.length) : name;
   if (zoneNameSchema.safeParse(zone).success) return zone;
-  throw new ClientError(EXIT.usage, `Cannot find zone "${name}" in "${environment.domain}"`, {
+  throw new ClientError('usage', `Cannot find zone "${name}" in "${environment.domain}"`, {
     expectation: 'a zone name such as "zone03"',
   });
 }
@@ -103,7 +103,7 @@ async function listVersions(
     });
   } catch (cause) {
     if (!(cause instanceof NoSuchBucket) && (cause as Error).name !== 'PermanentRedirect') throw cause;
-    throw new ClientError(EXIT.usage, `Cannot find the replica bucket "${bucket}" in "${region}"`, {
+    throw new ClientError('usage', `Cannot find the replica bucket "${bucket}" in "${region}"`, {
       cause,
       expectation: 'its name and region in "store.replica"; "zonewright aws setup --replica" creates it',
     });
@@ -113,7 +113,7 @@ async function listVersions(
 /** Starts to download one version of an object. */
 export async function openVersion({ s3 }: S3, bucket: string, { key, versionId }: ObjectVersion) {
   const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key, VersionId: versionId }));
-  if (Body === undefined) throw new ClientError(EXIT.refused, `Cannot read "${bucket}/${key}": it is empty`);
+  if (Body === undefined) throw new ClientError('refused', `Cannot read "${bucket}/${key}": it is empty`);
   return Body;
 }
 

@@ -19,13 +19,14 @@ import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { documentName, type UserDocument } from '../../planning/input/yaml-file.ts';
-import { describeImageTags } from '../../planning/zones/releases.ts';
 import {
   createZoneRequest,
   prepareNewZone,
   readNewZoneSpec,
   type PricedZone,
 } from '../../planning/operations/create-zone.ts';
+import { describeImageTags } from '../../planning/zones/ec2-readers.ts';
+import { startOperation, type StartableRequest, type StartFunction } from '../operations/start.ts';
 import {
   downloadRecipe,
   findRecipe,
@@ -35,10 +36,10 @@ import {
   writeScript,
   type HostScriptOptions,
 } from './host-script.ts';
-import { operationRequest, type OperationRequest } from '../../planning/request.ts';
+import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 
-type Request = OperationRequest<'CreateZone'>;
+type Request = OperationRequest<'CreateZone'> & StartableRequest;
 
 /** Plans the zone. Starting the request writes the script. @throws {InvalidInput} */
 export async function prepareGenesisScript(
@@ -92,13 +93,13 @@ function genesisRequest(
     return { ...creation, plan, needs: { ...creation.needs, then } };
   }
   const layout = initialZoneLayout(spec, { ...facts, imageId });
-  const request = operationRequest({ ...creation, plan, provide: async () => undefined });
-  const start: Request['start'] = (...starter) =>
+  const request = { ...creation, plan, provide: async () => undefined };
+  const start: StartFunction = (client, ...starter) =>
     withAws(context, async (aws) => {
       await creation.provide?.();
       const recipe = await findRecipe(aws, facts.bucket, { zone: layout.zone, imageId });
       await downloadRecipe(aws, recipe, folder);
-      const handle = await request.start(...starter);
+      const handle = await startOperation(client, request, ...starter);
       progress(`waiting for ${request.id} to create the zone's CA, whose certificate goes into the script`);
       const authority = await waitForKubernetesCa(aws, layout, handle);
       if (authority === undefined) return handle;

@@ -6,7 +6,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { AwsClients } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
@@ -70,7 +70,7 @@ export async function findRecipe(
   const archiveSha256 = await readStoredArchiveChecksum(aws.s3, bucket, key);
   if (archiveSha256 !== undefined) return { bucket, key, architecture, archiveSha256 };
   const message = `Cannot write a script for a host of "${zone}": zone store "${bucket}" lacks the recipe of its image "${imageId}"`;
-  throw new ClientError(EXIT.refused, message, {
+  throw new ClientError('refused', message, {
     expectation: `"${key}", copied from the zone store that was used to bake the image`,
   });
 }

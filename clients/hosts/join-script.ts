@@ -1,5 +1,4 @@
 import { withAws } from '../../connections/aws.ts';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
@@ -8,7 +7,7 @@ import { externalHostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin } from '../../domain/zone/operations/join.ts';
 import { zoneOverview } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { formatTable } from '../terminal/output.ts';
+import { formatTable } from '../../planning/text/table.ts';
 import { findActiveZone } from '../../planning/zones/find-zone.ts';
 import { assertVersionSkew } from '../../planning/zones/skew.ts';
 import { assertBordersSupportOperation, assertZoneImageUsable } from '../../planning/zones/releases.ts';
@@ -22,7 +21,7 @@ import {
   type HostScriptOptions,
 } from './host-script.ts';
 import { formatNodeJoinResult } from '../../planning/operations/node-join.ts';
-import { operationRequest, type OperationRequest } from '../../planning/request.ts';
+import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 
 export interface JoinScriptOptions extends HostScriptOptions {
@@ -48,7 +47,7 @@ export async function prepareJoinScript(
   await assertZoneImageUsable(context, manifest);
   await withAws(context, (aws) => assertVersionSkew(aws, manifest, [plan]));
   const recipe = await withAws(context, (aws) => findRecipe(aws, context.store.bucket, manifest));
-  return operationRequest({
+  return {
     type: 'NodeJoin',
     id: `join-${plan.zone}-${name}`,
     question: `Join the host at ${address} to ${plan.domain} as ${name}?`,
@@ -62,7 +61,7 @@ export async function prepareJoinScript(
       `other changes to ${plan.zone} wait for this join, until ${formatTime(host.expiresAt)} at the latest`,
       formatTable(
         ['step', 'kind', 'does'],
-        plan.steps.map(({ step, kind, summary }) => [step, kind, rewordForDisplay(summary)]),
+        plan.steps.map(({ step, kind, summary }) => [step, kind, summary]),
       ),
     ].join('\n'),
     document: plan,
@@ -89,5 +88,5 @@ export async function prepareJoinScript(
       progress(`copy "${folder}" to the host, and run "./join" in it as root`);
     },
     done: formatNodeJoinResult,
-  });
+  };
 }

@@ -2,7 +2,7 @@
  * Follows, explains and controls one operation. The CLI, the Slack bot and the package's `Operation` all use this class.
  * It is not exported from the package, so it may change between releases.
  */
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
@@ -112,7 +112,7 @@ function openQuestion({ operation, state, question, decisions }: Explanation, ch
   if (question?.choices.includes(choice)) return question.id;
   if (question !== undefined) {
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot decide "${choice}" for "${operation}": the operation asks "${question.text}"`,
       {
         expectation: `one of ${question.choices.join(', ')}`,
@@ -125,5 +125,5 @@ function openQuestion({ operation, state, question, decisions }: Explanation, ch
     last === undefined
       ? ''
       : `; ${formatUserIdentity(last)} decided "${last.choice}" at ${formatTime(last.at)} UTC`;
-  throw new ClientError(EXIT.refused, `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
+  throw new ClientError('refused', `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
 }

@@ -1,13 +1,14 @@
 /** The public `Plan`. */
 import { z } from 'zod';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { parse } from '../../domain/input/parse.ts';
-import type { ShortInput } from '../../domain/operations/short-inputs.ts';
+import type { ShortInput } from '../../domain/operations.ts';
+import { durationMs } from '../../planning/input/short-input.ts';
 import { toolResolver } from '../../planning/recipes/tools.ts';
 import { findRunningRoll } from '../../planning/services/concurrent-roll.ts';
-import { durationMs, planOperation } from '../../planning/plan-operation.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import type { Requester } from '../operations/start-options.ts';
@@ -60,7 +61,7 @@ async function assertNoOpenRoll({ session }: LibraryConnection, { details }: Zon
   const { zone, service } = details as Record<string, string>;
   const roll = await findRunningRoll(session.client, `roll-${zone}-${service}`);
   if (roll === undefined) return;
-  throw new ClientError(EXIT.refused, `Cannot plan a roll of "${service}": "${roll.id}" is changing it`, {
+  throw new ClientError('refused', `Cannot plan a roll of "${service}": "${roll.id}" is changing it`, {
     expectation: `no open roll of the service; follow or abort "${roll.operation}", then plan again`,
   });
 }
@@ -84,7 +85,7 @@ function publicPlan<T extends OperationType>(
       start: (options = {}) => connection.call(() => start(connection, request, options)),
     };
   }
-  const refusal = new ClientError(EXIT.refused, `Cannot start ${type}: its image must be baked first`, {
+  const refusal = new ClientError('refused', `Cannot start ${type}: its image must be baked first`, {
     expectation: 'a baked image; run "plan.bake" to its end, then plan again',
   });
   return {
@@ -99,7 +100,7 @@ function planWithNothingToDo<T extends OperationType>(
   type: T,
   text: string,
 ): Plan<T> {
-  const refusal = new ClientError(EXIT.refused, `Cannot start ${type}: there is nothing to do`, {
+  const refusal = new ClientError('refused', `Cannot start ${type}: there is nothing to do`, {
     expectation: 'a plan that changes something; check "plan.nothingToDo" before "start()"',
   });
   return { type, text, nothingToDo: true, start: () => connection.call(() => Promise.reject(refusal)) };
@@ -111,7 +112,13 @@ async function start<T extends OperationType>(
   options: StartOptions,
 ): Promise<Operation<OperationResults[T]>> {
   const requester = requesterOf(connection.actor, options);
-  const started = await startRequest(connection.session, request, requester, options.requestId);
+  const started = await startRequest(
+    connection.session,
+    request,
+    requester,
+    options.requestId,
+    connection.onMessage,
+  );
   // The operation has started, so a failed lookup must not look like a failed start. The workflow id also selects it.
   const run = await started.run().catch(() => undefined);
   return publicOperation(connection, run?.operation ?? started.id);

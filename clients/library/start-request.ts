@@ -2,8 +2,8 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe.ts';
-import type { StartableRequest } from '../../planning/request.ts';
 import type { Requester } from '../operations/start-options.ts';
+import { startOperation, type StartableRequest } from '../operations/start.ts';
 import { OperationHandle } from './operation-handle.ts';
 
 /**
@@ -15,11 +15,14 @@ export async function startRequest<R = unknown>(
   request: StartableRequest,
   requester: Requester,
   requestId?: string,
+  report?: (line: string) => void,
 ): Promise<OperationHandle<R>> {
   const isStarted = async (): Promise<boolean> =>
     requestId !== undefined && (await requestIdOf(session, request.id)) === requestId;
   try {
-    if (!(await isStarted())) await request.start(session.client, requester, requestId);
+    if (!(await isStarted()))
+      await (request.start?.(session.client, requester, requestId) ??
+        startOperation(session.client, request, requester, requestId, report));
   } catch (error) {
     const isRefused = error instanceof ClientError && error.exitCode === EXIT.refused;
     if (!isRefused || !(await isStarted())) throw error;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { Client } from '@temporalio/client';
 import { Gauge, Registry } from 'prom-client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { checkTaskQueues } from '../operations/queues.ts';
 import { BackupMetrics } from './backups.ts';
@@ -97,7 +97,7 @@ export async function serveMetrics(exporter: MetricsExporter, address: string): 
     await once(server.listen(Number(port), host), 'listening');
     return server;
   } catch (error) {
-    throw new ClientError(EXIT.usage, `Cannot serve metrics at "${address}"`, {
+    throw new ClientError('usage', `Cannot serve metrics at "${address}"`, {
       cause: error,
       expectation: 'a local address with a free port, e.g. 127.0.0.1:9465',
     });

@@ -1,5 +1,5 @@
 import type { TemporalSession } from '../../connections/session.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import {
   hasDynamicScrapeTargets,
   scrapeTargets,
@@ -23,7 +23,7 @@ export async function readScrapeTargets(
   const found = await queryServiceDiscoveryState(client, zoneState.zone);
   if (found === undefined)
     throw new ClientError(
-      EXIT.failed,
+      'failed',
       `Cannot list the active service instances of ${zoneState.domain}: the zone's Temporal worker is not responding`,
     );
   return scrapeTargets(zoneState, found.services);

@@ -8,7 +8,7 @@ import {
   type WorkflowHandle,
   type WorkflowUpdateHandle,
 } from '@temporalio/client';
-import { ClientError, EXIT, type ClientErrorOptions } from '../../connections/errors.ts';
+import { ClientError, type ClientErrorOptions } from '../../connections/errors.ts';
 import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
 import type { Signing } from '../../connections/proofs.ts';
 import { controlSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
@@ -67,9 +67,9 @@ export async function controlOperation(
     return await client.withDeadline(Date.now() + RESULT_TIMEOUT_MS, update.result.bind(update));
   } catch (error) {
     if (error instanceof WorkflowUpdateFailedError)
-      throw new ClientError(EXIT.refused, error.cause?.message ?? error.message, unsignedAdvice(problem));
+      throw new ClientError('refused', error.cause?.message ?? error.message, unsignedAdvice(problem));
     if (error instanceof WorkflowNotFoundError)
-      throw new ClientError(EXIT.refused, `Cannot ${control} "${name}": it has ended`);
+      throw new ClientError('refused', `Cannot ${control} "${name}": it has ended`);
     if (!isUpdateTimeout(error)) throw error;
     throw update === undefined ? queuedError(control, name, operation) : unfinishedError(control, name);
   }
@@ -126,7 +126,7 @@ const queuedError = (
   { taskQueue }: WorkflowExecutionDescription,
 ): ClientError =>
   new ClientError(
-    EXIT.waiting,
+    'waiting',
     `"${control}" for "${name}" is queued: no Temporal worker on task queue "${taskQueue}" has picked it up yet`,
     {
       expectation: `a running Temporal worker; the request applies when one starts (check with "zonewright op explain ${name}")`,
@@ -134,6 +134,6 @@ const queuedError = (
   );
 
 const unfinishedError = (control: OperationControl, name: string): ClientError =>
-  new ClientError(EXIT.waiting, `"${name}" has received "${control}", but has not finished checking it`, {
+  new ClientError('waiting', `"${name}" has received "${control}", but has not finished checking it`, {
     expectation: `running Temporal workers; the request can still apply (check with "zonewright op explain ${name}")`,
   });

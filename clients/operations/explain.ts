@@ -1,7 +1,7 @@
 /** Reads an operation's status and steps from its queries, its memo, and its pending activities and children. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { failureConverter } from '../../connections/payloads/failure-converter.ts';
 import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
@@ -49,7 +49,7 @@ export async function explainOperation(
   const explanation = answer ?? operationStatusFromMemo(description);
   if (explanation === undefined) {
     throw new ClientError(
-      EXIT.failed,
+      'failed',
       `Cannot explain "${name}": it has not reported a status yet, and no Temporal worker on task queue "${unpolled[0] ?? queue}" is responding`,
     );
   }

@@ -1,6 +1,6 @@
 /** Reads past operations from Temporal, and from their records in the zone store once Temporal has deleted them. */
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
 import { warnUnreadableDocument } from '../unreadable.ts';
@@ -107,6 +107,6 @@ export async function withStoredOperationFallback<T>(
     if (record === undefined) throw error;
     if (!(record instanceof Error)) return record;
     const message = `Cannot find operation "${name}" in Temporal, and cannot read its record from the zone store`;
-    throw new ClientError(EXIT.usage, message, { cause: record });
+    throw new ClientError('usage', message, { cause: record });
   }
 }

@@ -1,24 +1,71 @@
 import { WorkflowExecutionAlreadyStartedError, type Client, type WorkflowHandle } from '@temporalio/client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { trySign } from '../../connections/proofs.ts';
 import { startSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
-import { operations, type OperationType } from '../../domain/operations.ts';
+import { operations } from '../../domain/operations.ts';
 import { STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { formatUserIdentity, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
 import { planTextForApprover, type DescribedPlan } from '../../planning/plan-text.ts';
+import type { OperationRequest } from '../../planning/request.ts';
+import { findUnderAnotherId, refuseDuplicate } from '../../planning/running-operation.ts';
+import { controlOperation } from './controls.ts';
 import type { Requester } from './start-options.ts';
 
 /** A longer plan is not passed on to the approver, because the memo is part of every list of operations. */
 const LONGEST_PLAN_IN_MEMO = 30_000;
 
-interface Start extends DescribedPlan {
-  readonly type: OperationType;
-  readonly id: string;
-  readonly hash: string;
+export type StartFunction = (
+  client: Client,
+  requester: Requester,
+  requestId?: string,
+) => Promise<WorkflowHandle>;
+
+/** The part of a request that starts it. A command that has work to do around the start brings its own `start`. */
+export interface StartableRequest
+  extends DescribedPlan, Pick<OperationRequest, 'type' | 'id' | 'hash' | 'provide' | 'supersedes'> {
   readonly input: object;
+  readonly start?: StartFunction;
+}
+
+/**
+ * Uploads what the operation needs and starts it. A superseded operation is aborted afterwards, so that a crash in between
+ * does not lose the new one.
+ *
+ * @param requestId idempotency key, to recognize a request that is delivered twice
+ */
+export async function startOperation(
+  client: Client,
+  request: StartableRequest,
+  requester: Requester,
+  requestId?: string,
+  report?: (line: string) => void,
+): Promise<WorkflowHandle> {
+  const { type, id, supersedes } = request;
+  if (supersedes && 'approvedPlan' in requester)
+    throw new ClientError(
+      'usage',
+      `Cannot supersede "${supersedes.id}" with a roll that is not approved yet`,
+      {
+        expectation: '--queue with --ask, or --supersede without --ask',
+      },
+    );
+  // No lock keeps two such operations apart, and Temporal refuses a duplicate only by its workflow id.
+  if (operations[type].conflicts === 'nothing')
+    refuseDuplicate(id, await findUnderAnotherId(client, request));
+  await request.provide?.();
+  const handle = await startWorkflow(client, request, requester, requestId);
+  try {
+    const abort = { actor: requester.actor, reason: `superseded by ${id}` };
+    if (supersedes) await controlOperation(client, supersedes.operation, 'abort', abort);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    // It has ended, or passed its commit point. The new one still runs after it.
+    report?.(error.message);
+  }
+  return handle;
 }
 
 /**
@@ -27,16 +74,16 @@ interface Start extends DescribedPlan {
  *
  * @throws {ClientError} if an operation with this id is already running, unless its type reuses the running workflow
  */
-export async function startWorkflow(
+async function startWorkflow(
   client: Client,
-  start: Start,
+  start: StartableRequest,
   requester: Requester,
   requestId?: string,
 ): Promise<WorkflowHandle> {
   const { type, id, hash, input } = start;
   const { approval, again, summary } = operations[type];
   if (!approval && 'approvedPlan' in requester) {
-    throw new ClientError(EXIT.usage, `Cannot use --ask with "${id}": ${type} needs no approval`);
+    throw new ClientError('usage', `Cannot use --ask with "${id}": ${type} needs no approval`);
   }
   const unsigned = {
     ...input,
@@ -70,13 +117,9 @@ export async function startWorkflow(
     });
   } catch (error) {
     if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;
-    throw new ClientError(
-      EXIT.refused,
-      `Cannot start "${id}": an operation with this id is already running`,
-      {
-        expectation: `no running operation with this id; inspect it with "zonewright op show ${id}"`,
-      },
-    );
+    throw new ClientError('refused', `Cannot start "${id}": an operation with this id is already running`, {
+      expectation: `no running operation with this id; inspect it with "zonewright op show ${id}"`,
+    });
   }
 }
 

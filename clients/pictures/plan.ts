@@ -1,7 +1,7 @@
 /** Draws a plan: the resulting zone, and what happens to each machine. */
-import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
 import { natGatewayAzLetters } from '../../domain/zone/steps/network-steps.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import type { MachineChange } from '../../planning/request.ts';
 import type { Card, CardBadge } from './cards.ts';
 import { drawZoneLayout } from './zone.ts';
 
@@ -11,12 +11,7 @@ const CHANGE_CHIPS = {
   labelled: { words: '~ labelled', tone: 'doubtful' },
   deleted: { words: '− deleted', tone: 'bad' },
   stays: { words: 'unchanged', tone: 'quiet' },
-} as const satisfies Record<string, CardBadge>;
-
-export type MachineChange = readonly [
-  Pick<MachinePlan, 'name' | 'subnet' | 'privateIp' | 'instanceType'>,
-  keyof typeof CHANGE_CHIPS,
-];
+} as const satisfies Record<MachineChange[1], CardBadge>;
 
 export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): string {
   const [domain, nats] = [zoneDomain(spec), natGatewayAzLetters({ spec })];

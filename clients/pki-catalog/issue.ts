@@ -2,7 +2,7 @@
 import { createPublicKey, generateKeyPair, X509Certificate, type KeyObject } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { catalogEntries, type CatalogEntry } from '../../domain/pki-catalog/entries.ts';
 import type { KnownNode } from '../../domain/pki-catalog/hosts.ts';
 import { catalogsIn, nodesInDocuments, readSiteDocuments } from '../../planning/services/read-catalogs.ts';
@@ -45,7 +45,7 @@ export async function issueCatalogs(
   const nodes = [...(options.nodes ?? []), ...nodesInDocuments(documents)];
   const entries = catalogEntries(catalogsIn(files, documents), nodes.length > 0 ? nodes : undefined);
   if (out === '' || (existsSync(out) && !statSync(out).isDirectory()))
-    throw new ClientError(EXIT.usage, `Cannot write to "${out}"`, { expectation: 'a folder in "--out"' });
+    throw new ClientError('usage', `Cannot write to "${out}"`, { expectation: 'a folder in "--out"' });
   const written = existsSync(deckhandPath(out)) ? await readSiteDocuments([deckhandPath(out)]) : [];
   // Both formats are read, so that a change of format does not create new CAs.
   const inOutput = [pairsInPemFiles(out), pairsInDocuments(written)];

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { CatalogEntry } from '../../domain/pki-catalog/entries.ts';
 import type { SiteDocument } from '../../planning/services/read-catalogs.ts';
@@ -64,7 +64,7 @@ function readIfPresent(path: string): string | undefined {
     return readFileSync(path, 'utf8');
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw new ClientError(EXIT.usage, `Cannot read "${path}"`, { cause });
+    throw new ClientError('usage', `Cannot read "${path}"`, { cause });
   }
 }
 
@@ -134,6 +134,6 @@ export function writeFiles(files: readonly OutputFile[]): void {
     for (const { path } of changed) renameSync(path + suffix, (current = path));
   } catch (cause) {
     for (const { path } of changed) if (existsSync(path + suffix)) rmSync(path + suffix);
-    throw new ClientError(EXIT.usage, `Cannot write "${current}"`, { cause });
+    throw new ClientError('usage', `Cannot write "${current}"`, { cause });
   }
 }

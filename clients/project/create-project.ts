@@ -2,7 +2,7 @@
 import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { contextPath, loadContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { createProxyCa } from '../../connections/zone-proxy-ca.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -52,7 +52,7 @@ export function assertNoProjectFiles(directory: string): void {
   if (existing.length === 0) return;
   const names = existing.map((path) => `"${path}"`).join(' and ');
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot create a project: ${names} already ${existing.length === 1 ? 'exists' : 'exist'}`,
     { expectation: 'another directory, as in "zonewright init <directory>"; init never overwrites a file' },
   );
@@ -138,7 +138,7 @@ function checkReusable(path: string, settings: ProjectSettings, options: Project
   if (differing.length === 0) return;
   const values = differing.map((option) => `${optionToFlag(option)} ${existing[option] ?? '(not set)'}`);
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot create context "${settings.name}": "${path}" already exists with other settings`,
     { expectation: `another --name, or the values of the existing context: ${values.join(', ')}` },
   );
@@ -164,7 +164,7 @@ function writeAll(files: readonly NewFile[]): void {
       written.push(path);
     } catch (cause) {
       for (const earlier of written) rmSync(earlier, { force: true });
-      throw new ClientError(EXIT.failed, `Cannot write "${path}"; no file was created`, { cause });
+      throw new ClientError('failed', `Cannot write "${path}"; no file was created`, { cause });
     }
   }
 }

@@ -1,4 +1,4 @@
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { isTimeZone } from '../../domain/cron.ts';
 import { cronCadence, cronProblem, EXPECTED_TIME_ZONE, type Cadence } from '../../domain/schedules.ts';
 
@@ -13,7 +13,7 @@ export interface CadenceOptions {
 /** Returns `undefined` if the command is to run now. @throws {ClientError} if the options are invalid */
 export function cadenceFromOptions({ every, cron, timeZone }: CadenceOptions): Cadence | undefined {
   const refuse = (what: string, expectation: string) =>
-    new ClientError(EXIT.usage, `Cannot use ${what}`, { expectation });
+    new ClientError('usage', `Cannot use ${what}`, { expectation });
   if (cron === undefined) {
     if (timeZone !== undefined) throw refuse(`--time-zone "${timeZone}"`, '--cron to be given too');
     return every === undefined ? undefined : { everyMs: every };

@@ -1,5 +1,5 @@
 import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
 import { currentUserIdentity } from '../operations/actor.ts';
 import { describeSchedule } from '../../planning/runs/read-schedules.ts';
@@ -21,10 +21,7 @@ export async function setSchedulePaused(
   const { state } = found;
   if (state.paused === paused) {
     const is = paused ? `already paused${reasonSuffix(state.note)}` : 'not paused';
-    throw new ClientError(
-      EXIT.refused,
-      `Cannot ${paused ? 'pause' : 'resume'} schedule "${id}": it is ${is}`,
-    );
+    throw new ClientError('refused', `Cannot ${paused ? 'pause' : 'resume'} schedule "${id}": it is ${is}`);
   }
   const note = `${paused ? 'paused' : 'resumed'} by ${currentUserIdentity()}${reasonSuffix(reason)}`;
   const handle = client.schedule.getHandle(id);
@@ -45,7 +42,7 @@ export async function triggerSchedule(client: Client, id: string): Promise<strin
   const [running] = info.runningActions;
   if (running) {
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot trigger schedule "${id}": its operation "${running.workflow.workflowId}" is still running`,
     );
   }
@@ -58,7 +55,7 @@ export async function triggerSchedule(client: Client, id: string): Promise<strin
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
   throw new ClientError(
-    EXIT.failed,
+    'failed',
     `Schedule "${id}" was triggered but started no operation within ${START_TIMEOUT_MS / 1000} s`,
     { expectation: `a new operation; check with "zonewright schedule show ${id}"` },
   );

@@ -1,7 +1,7 @@
 /** Creates and updates the Temporal schedules that start operations periodically. */
 import type { Client } from '@temporalio/client';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { upsertSchedule } from '../../domain/schedule-client.ts';
@@ -33,7 +33,7 @@ export async function putSchedule(
   const startedBy: readonly string[] = operations[type].startedBy;
   if (!startedBy.includes('schedule'))
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot schedule "${id}": ${type} can only be started by a user, not by a schedule`,
     );
   if (
@@ -45,7 +45,7 @@ export async function putSchedule(
       `--every below ${MIN_SCHEDULE_INTERVAL_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
     );
   } else if (everyMs < MIN_SCHEDULE_INTERVAL_MS) {
-    throw new ClientError(EXIT.usage, `Cannot start "${id}" every ${formatDuration(everyMs)}`, {
+    throw new ClientError('usage', `Cannot start "${id}" every ${formatDuration(everyMs)}`, {
       expectation: `an interval of at least ${formatDuration(MIN_SCHEDULE_INTERVAL_MS)}`,
     });
   }

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { MAX_SECRET_BYTES } from '../../domain/services/state/secret-versions.ts';
 import { secretName } from '../../domain/services/spec/secrets.ts';
@@ -28,7 +28,7 @@ async function fromFile(file: string): Promise<Uint8Array> {
   try {
     return await readFile(file);
   } catch (cause) {
-    throw new ClientError(EXIT.usage, `Cannot read "${file}"`, {
+    throw new ClientError('usage', `Cannot read "${file}"`, {
       cause,
       expectation: 'a file that can be read',
     });
@@ -38,7 +38,7 @@ async function fromFile(file: string): Promise<Uint8Array> {
 /** Reads a secret from stdin without its trailing newline. Refuses a terminal, which would echo the value. */
 async function fromStdin(name: string): Promise<Uint8Array> {
   if (process.stdin.isTTY)
-    throw new ClientError(EXIT.usage, `Cannot read the value of "${name}" from a terminal`, {
+    throw new ClientError('usage', `Cannot read the value of "${name}" from a terminal`, {
       expectation: `the value on stdin, e.g. "pass show ${name} | zonewright secret set ${name}", or --file`,
     });
   const value = await buffer(process.stdin);

@@ -1,5 +1,5 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-secrets.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
@@ -37,14 +37,14 @@ export async function assertSecretUnused(context: ZonewrightContext, name: strin
       names.length === 0
         ? 'the name of a stored secret, but no secrets are stored'
         : `one of ${names.join(', ')}`;
-    throw new ClientError(EXIT.usage, `Cannot find secret "${name}"`, {
+    throw new ClientError('usage', `Cannot find secret "${name}"`, {
       expectation: nearest === undefined ? known : `did you mean "${nearest}"?`,
     });
   }
   const users = (await findSecretConsumers(context)).get(name) ?? [];
   if (users.length > 0)
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot remove secret "${name}": ${users.join(', ')} need${users.length > 1 ? '' : 's'} it`,
       {
         expectation: 'no service that uses it; remove it from those services and apply them first',

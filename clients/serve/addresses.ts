@@ -1,7 +1,7 @@
 /** Parses, binds and probes the `host:port` addresses of the servers. */
 import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 
 export interface ListenAddress {
   /** The flag or context key that sets the address. */
@@ -18,7 +18,7 @@ export interface HostAndPort {
 export function parseAddress({ setting, address }: ListenAddress): HostAndPort {
   const [, host, port] = /^\[?([\w.:-]+?)\]?:(\d+)$/.exec(address) ?? [];
   if (host === undefined || Number(port) > 65_535)
-    throw new ClientError(EXIT.usage, `Invalid ${setting} "${address}"`, {
+    throw new ClientError('usage', `Invalid ${setting} "${address}"`, {
       expectation: 'address:port, e.g. 127.0.0.1:9466',
     });
   return { host: host === 'localhost' ? '127.0.0.1' : host, port: Number(port) };
@@ -30,7 +30,7 @@ export async function listenOn(server: Server, address: ListenAddress): Promise<
   try {
     await once(server.listen(port, host), 'listening');
   } catch (cause) {
-    throw new ClientError(EXIT.usage, `Cannot listen on "${address.address}" (${address.setting})`, {
+    throw new ClientError('usage', `Cannot listen on "${address.address}" (${address.setting})`, {
       cause,
       expectation: 'an address of this machine with a free port',
     });

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Client } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/lib/time.js';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { createProgressEstimator, obtainToolByName } from '../../toolchain/index.ts';
 import { withLock } from '../../toolchain/lock.ts';
@@ -42,12 +42,12 @@ export async function runControlPlane(settings: ServeSettings, listeners: ServeL
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    throw new ClientError(EXIT.usage, `Cannot create the data folder "${folder}"`, { cause });
+    throw new ClientError('usage', `Cannot create the data folder "${folder}"`, { cause });
   }
   await withLock(join(folder, 'serve.lock'), () => serveUntilSignalled(settings, listeners), {
     onWait: (pid) => {
       throw new ClientError(
-        EXIT.refused,
+        'refused',
         `Cannot serve context "${settings.context.name}": process ${pid} already serves it from "${folder}"`,
         { expectation: 'one "zonewright serve" for each context; stop the other one first' },
       );

@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 
 export interface ProcessDefinition {
   readonly name: string;
@@ -88,7 +88,7 @@ export class SupervisedProcess {
       this.#child = undefined;
       this.#state = 'down';
       this.#firstStart.reject(
-        new ClientError(EXIT.failed, `Cannot start ${name}: it ${this.#lastExit}; see its log above`),
+        new ClientError('failed', `Cannot start ${name}: it ${this.#lastExit}; see its log above`),
       );
       if (signal.aborted) return;
       if (performance.now() - began > MAX_RESTART_DELAY_MS) delayMs = FIRST_RESTART_DELAY_MS;

@@ -14,7 +14,7 @@ import {
   type Stack,
   type StackEvent,
 } from '@aws-sdk/client-cloudformation';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 
 const POLL_MS = 1_000;
 
@@ -97,7 +97,7 @@ async function waitForChanges(aws: CloudFormationClient, id: string): Promise<Ch
     const { Status = '', StatusReason = '' } = found;
     if (Status === 'FAILED' && NO_CHANGES.test(StatusReason)) return [];
     if (Status === 'FAILED')
-      throw new ClientError(EXIT.refused, `CloudFormation rejected the changes: ${StatusReason}`);
+      throw new ClientError('refused', `CloudFormation rejected the changes: ${StatusReason}`);
     if (Status !== 'CREATE_COMPLETE') {
       await sleep(POLL_MS);
       continue;
@@ -173,7 +173,7 @@ async function executionStatusOf(
 const rollbackError = (failed: StackEvent | undefined, status: string): ClientError => {
   const { LogicalResourceId: resource, ResourceStatusReason: reason } = failed ?? {};
   const why = resource === undefined ? `the stack is "${status}"` : `"${resource}": ${reason}`;
-  return new ClientError(EXIT.failed, `CloudFormation rolled back all changes: ${why}`);
+  return new ClientError('failed', `CloudFormation rolled back all changes: ${why}`);
 };
 
 async function eventsOf(aws: CloudFormationClient, StackName: string): Promise<StackEvent[]> {

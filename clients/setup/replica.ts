@@ -3,7 +3,7 @@ import type { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { DescribeKeyCommand } from '@aws-sdk/client-kms';
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { RetainedResource } from '../../domain/iam/account-stack.ts';
 import { replicaStackName, replicaStackTemplate } from '../../domain/iam/replica-stack.ts';
@@ -66,11 +66,11 @@ function checkTrust(
   isFirst: boolean,
 ): void {
   if (role === undefined && trusted !== undefined)
-    throw new ClientError(EXIT.usage, 'Cannot use --trust: the replica has no role', {
+    throw new ClientError('usage', 'Cannot use --trust: the replica has no role', {
       expectation: '"store.replica.role" in the context, or no --trust',
     });
   if (role !== undefined && trusted === undefined && isFirst)
-    throw new ClientError(EXIT.usage, `Cannot create role "${role}": no principal may assume it`, {
+    throw new ClientError('usage', `Cannot create role "${role}": no principal may assume it`, {
       expectation: "--trust with the ARNs of the pki worker's role and of the users who import backups",
     });
 }

@@ -4,7 +4,7 @@ import { status } from '@grpc/grpc-js';
 import { isGrpcServiceError, NamespaceNotFoundError, type Client } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/lib/time.js';
 import proto from '@temporalio/proto';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
@@ -49,7 +49,7 @@ export async function setUpTemporalNamespace(
     const [wrong] = mistyped;
     if (wrong !== undefined) {
       throw new ClientError(
-        EXIT.refused,
+        'refused',
         `Cannot set up Temporal namespace "${namespace}": search attribute "${wrong.name}" has type ${wrong.type}`,
         { expectation: wrongTypeAdvice(namespace, wrong.name) },
       );
@@ -175,10 +175,10 @@ function setupError(namespace: string, error: unknown): unknown {
   if (cause === undefined) return error;
   const message = `Cannot set up Temporal namespace "${namespace}": ${cause.details}`;
   if (!hasCode(cause, REFUSED)) {
-    return new ClientError(hasCode(cause, [status.INVALID_ARGUMENT]) ? EXIT.usage : EXIT.failed, message);
+    return new ClientError(hasCode(cause, [status.INVALID_ARGUMENT]) ? 'usage' : 'failed', message);
   }
   const flags = ATTRIBUTE_NAMES.map((name) => `--search-attribute ${name}=Keyword`).join(' ');
-  return new ClientError(EXIT.refused, message, {
+  return new ClientError('refused', message, {
     expectation: `credentials that may administer the cluster. Temporal Cloud has none: create the namespace in its web UI, then add the search attributes there or with "tcld namespace search-attributes add --namespace ${namespace} ${flags}"`,
   });
 }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { App, LogLevel, webApi, type Logger } from '@slack/bolt';
 import { temporalUiLink } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { outboundFetch } from '../../connections/proxy.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { tryReadOperationRecord } from '../operations/history.ts';
@@ -158,7 +158,7 @@ async function verifyChannelAccess(slack: webApi.WebClient, channel: string): Pr
     await slack.conversations.history({ channel, limit: 1 });
     return id;
   } catch (error) {
-    throw new ClientError(EXIT.usage, `Cannot use Slack channel "${channel}"`, {
+    throw new ClientError('usage', `Cannot use Slack channel "${channel}"`, {
       cause: error,
       expectation: 'a valid bot token, and a channel that the bot was invited to',
     });

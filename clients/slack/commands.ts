@@ -1,6 +1,6 @@
 /** Parses a slash command with the CLI's own definition of that command. This file holds all that differs in Slack. */
 import { Command, CommanderError, type Argument, type Option, type OptionValues } from 'commander';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { OperationCommand } from '../operations/operation-commands.ts';
 import { resolveFile, resolveRecipe, type BotFolders } from './files.ts';
 
@@ -39,13 +39,13 @@ export function findCommand(
 ): OperationCommand {
   const command = commands.find(({ name }) => name.split(' ').every((word, at) => word === words[at]));
   if (command === undefined) {
-    throw new ClientError(EXIT.usage, `There is no command "${words.slice(0, 2).join(' ')}" in Slack`, {
+    throw new ClientError('usage', `There is no command "${words.slice(0, 2).join(' ')}" in Slack`, {
       expectation: [...slackCommands(commands).map(({ name }) => `"${name}"`), 'or "help"'].join(', '),
     });
   }
   const reason = CLI_ONLY_COMMANDS.get(command.name);
   if (reason === undefined) return command;
-  throw new ClientError(EXIT.refused, `Cannot run "${command.name}" from Slack: ${reason}`, {
+  throw new ClientError('refused', `Cannot run "${command.name}" from Slack: ${reason}`, {
     expectation: `"zonewright ${command.name}" in a terminal`,
   });
 }
@@ -65,7 +65,7 @@ export function parseCommand(commands: readonly OperationCommand[], words: reado
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     const problem = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
-    throw new ClientError(EXIT.usage, `Cannot run "${command.name}": ${problem}`, {
+    throw new ClientError('usage', `Cannot run "${command.name}": ${problem}`, {
       expectation: commandUsage(command),
     });
   }
@@ -89,14 +89,14 @@ function inCliSyntax(command: OperationCommand, words: readonly string[]): strin
     const option = findOption(command, name);
     if (option.isBoolean()) {
       const value = attached ?? (rest[0] === 'true' ? rest.shift() : 'true');
-      if (value !== 'true') throw new ClientError(EXIT.usage, `"--${name}" takes no value, found "${value}"`);
+      if (value !== 'true') throw new ClientError('usage', `"--${name}" takes no value, found "${value}"`);
       options.push(`--${name}`);
       continue;
     }
     const isValue = (next: string | undefined): boolean => next !== undefined && !/^--[\w-]+(=|$)/.test(next);
     const values = attached === undefined ? rest.splice(0, isValue(rest[0]) ? 1 : 0) : [attached];
     if (values.length === 0)
-      throw new ClientError(EXIT.usage, `"--${name}" needs a value`, { expectation: option.flags });
+      throw new ClientError('usage', `"--${name}" needs a value`, { expectation: option.flags });
     const takesMore = option.variadic && attached === undefined && args.length >= command.arguments.length;
     while (takesMore && isValue(rest[0])) values.push(...rest.splice(0, 1));
     const items = option.variadic ? values.flatMap((value) => value.split(',')) : values;
@@ -111,7 +111,7 @@ function findOption(command: OperationCommand, name: string): Option {
   if (option !== undefined) return option;
   const isCliOnly = command.options.some((one) => one.name() === name);
   throw new ClientError(
-    EXIT.usage,
+    'usage',
     `"${command.name}" has no option "--${name}"${isCliOnly ? ' in Slack' : ''}`,
     {
       expectation: commandUsage(command),

@@ -1,7 +1,7 @@
 /** Resolves the paths that Slack users type. A path can name only something inside the folders of the bot's policy. */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import type { SlackPolicy } from './policy.ts';
 
@@ -16,13 +16,13 @@ const MAX_SUGGESTIONS = 20;
 /** Resolves the path of a zone file or services file. @throws {ClientError} unless it is in the `files` folder */
 export function resolveFile(typed: string, { files }: BotFolders): string {
   if (files === undefined) {
-    throw new ClientError(EXIT.refused, `Cannot read "${typed}" from Slack: the bot has no files folder`, {
+    throw new ClientError('refused', `Cannot read "${typed}" from Slack: the bot has no files folder`, {
       expectation: '"files" in its policy file',
     });
   }
   const isFound = (path: string): boolean => DOCUMENT.test(path) && isFileInside(files, path);
   if (isFound(typed)) return join(files, typed);
-  throw new ClientError(EXIT.usage, `Cannot find file "${typed}"`, {
+  throw new ClientError('usage', `Cannot find file "${typed}"`, {
     expectation: `the relative path of a YAML or JSON file in the bot's files folder${suggestions(files, isFound)}`,
   });
 }
@@ -32,7 +32,7 @@ export function resolveRecipe(typed: string, folders: BotFolders): string {
   const { recipes = folders.files } = folders;
   if (typed === BUILTIN_RECIPE) return typed;
   if (recipes === undefined) {
-    throw new ClientError(EXIT.refused, `Cannot bake "${typed}" from Slack: the bot has no recipes folder`, {
+    throw new ClientError('refused', `Cannot bake "${typed}" from Slack: the bot has no recipes folder`, {
       expectation: `${BUILTIN_RECIPE}, or "files" or "recipes" in its policy file`,
     });
   }
@@ -41,7 +41,7 @@ export function resolveRecipe(typed: string, folders: BotFolders): string {
       ? existsSync(join(recipes, path, 'recipe.yaml'))
       : isFileInside(recipes, `${path}/recipe.yaml`) && realPathInside(recipes, path) !== undefined;
   if (isFound(typed)) return join(recipes, typed);
-  throw new ClientError(EXIT.usage, `Cannot find recipe "${typed}"`, {
+  throw new ClientError('usage', `Cannot find recipe "${typed}"`, {
     expectation: `${BUILTIN_RECIPE}, or a subfolder of the bot's recipes folder with a recipe.yaml${suggestions(recipes, isFound)}`,
   });
 }

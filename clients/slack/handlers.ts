@@ -9,7 +9,7 @@ import type {
   SlackViewMiddlewareArgs,
   ViewSubmitAction,
 } from '@slack/bolt';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { outboundFetch } from '../../connections/proxy.ts';
 import { escapeMrkdwn, NO_AUTO_LINKS } from '../mrkdwn.ts';
 import { CONTROL_ACTION_ID_PREFIX, controlActionSchema } from './buttons.ts';
@@ -153,7 +153,7 @@ class Handlers {
     const [verb, id] = words;
     if (verb !== 'list' && verb !== 'explain') return this.#requests.command(text, sender);
     if (words.length !== (verb === 'list' ? 1 : 2) || words.includes('--help')) {
-      throw new ClientError(EXIT.usage, `Cannot run "${verb}" with these arguments`, {
+      throw new ClientError('usage', `Cannot run "${verb}" with these arguments`, {
         expectation: `${SLASH_COMMAND} ${verb === 'list' ? 'list' : 'explain <operation>'}`,
       });
     }
@@ -164,7 +164,7 @@ class Handlers {
     try {
       await this.#app.client.views.open({ trigger_id: trigger, view: reasonModal(metadata) as never });
     } catch (error) {
-      throw new ClientError(EXIT.failed, 'Cannot open the form for your reason; click the button again', {
+      throw new ClientError('failed', 'Cannot open the form for your reason; click the button again', {
         cause: error,
       });
     }

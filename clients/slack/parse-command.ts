@@ -1,5 +1,5 @@
 /** Splits the text typed after `/zonewright` into words, as a shell does for the CLI. */
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { unescapeSlackText } from './text.ts';
 
 /** Matches one word or quoted string of a command. Unlike in a shell, an apostrophe inside a word is plain text. */
@@ -20,7 +20,7 @@ export function splitSlashCommand(text: string): string[] {
     const quoted = double?.replaceAll(/\\(["\\])/g, '$1') ?? single;
     if (quoted !== undefined) return option + quoted;
     if (/^(--[\w-]+=)?["']/.test(all))
-      throw new ClientError(EXIT.usage, `Cannot read ${all}: its quote is never closed`);
+      throw new ClientError('usage', `Cannot read ${all}: its quote is never closed`);
     return all;
   });
 }

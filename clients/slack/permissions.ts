@@ -1,6 +1,6 @@
 /** Checks Slack users against the policy, and looks up the members of the user groups that it names. */
 import type { webApi } from '@slack/bolt';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { slackRetryAfterSeconds } from './channel.ts';
 import { isListedInPolicy, hasPermission, permissionRefusal } from './policy.ts';
 import type { Permission, SlackPolicy } from './policy.ts';
@@ -37,7 +37,7 @@ export class SlackPermissions {
   /** @throws {ClientError} if no rule lists the user or one of their groups */
   async mustBeListed(user: string): Promise<void> {
     if (await this.#isGranted(user, (groups) => isListedInPolicy(this.#policy, { user, groups }))) return;
-    throw new ClientError(EXIT.refused, 'You may not use zonewright from Slack', {
+    throw new ClientError('refused', 'You may not use zonewright from Slack', {
       expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours`,
     });
   }
@@ -85,7 +85,7 @@ export class SlackPermissions {
 }
 
 const unreadableGroup = (user: string, group: string, cause: Error): ClientError =>
-  new ClientError(EXIT.refused, `Cannot check your permission: Slack user group "${group}" cannot be read`, {
+  new ClientError('refused', `Cannot check your permission: Slack user group "${group}" cannot be read`, {
     cause,
     expectation: `a user group that exists and that the bot can read, or a rule of the bot's policy that lists you (${user})`,
   });

@@ -7,7 +7,7 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 
 /**
@@ -72,7 +72,7 @@ export type Permission = 'start' | 'start-destructive' | 'decide';
  */
 export function readSlackPolicy(file: string): SlackPolicy {
   if (!existsSync(file)) {
-    throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: "${file}" does not exist`);
+    throw new ClientError('usage', `Cannot read the policy of the Slack bot: "${file}" does not exist`);
   }
   const where = `the Slack policy "${file}"`;
   const policy = parse(policySchema, parseYaml(readFileUpToLimit(file), where, policySchema), where);
@@ -119,7 +119,7 @@ export function permissionRefusal(user: string, permission: Permission, type: st
     ],
     decide: [`control ${type}`, `"decide: [${type}]"`],
   }[permission];
-  return new ClientError(EXIT.refused, `You may not ${action} from Slack`, {
+  return new ClientError('refused', `You may not ${action} from Slack`, {
     expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours with ${keys}`,
   });
 }

@@ -1,7 +1,7 @@
 /** Ephemeral replies, which only the requesting user sees. */
 import { describeError } from '../terminal/failures.ts';
 import type { OperationCommand } from '../operations/operation-commands.ts';
-import type { StartableRequest } from '../../planning/request.ts';
+import type { OperationRequest } from '../../planning/request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import type { SlackMessage } from './channel.ts';
 import { argumentUsage, commandSynopsis, slackCommands, slackOptions } from './commands.ts';
@@ -65,7 +65,10 @@ export interface StartButton {
 }
 
 export interface PlanReply {
-  readonly requests: readonly Omit<StartableRequest, 'start'>[];
+  readonly requests: readonly Pick<
+    OperationRequest,
+    'id' | 'question' | 'plan' | 'takesAway' | 'destroys' | 'hash'
+  >[];
   /** Escaped lines to show above the plans. */
   readonly notes: readonly string[];
   /** Absent if the plan is only shown. */

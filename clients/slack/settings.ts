@@ -1,5 +1,5 @@
 /** The Slack bot's settings: secrets come from environment variables or files, the rest from the policy file. */
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readSecretFromEnv, type ProcessEnvironment } from '../secret.ts';
 import { readSlackPolicy } from './policy.ts';
 import type { SlackPolicy } from './policy.ts';
@@ -32,7 +32,7 @@ export function slackSettings(env: ProcessEnvironment = process.env): SlackSetti
     throw missing('ZONEWRIGHT_SLACK_POLICY', 'the path of the policy file (see docs/slack.md)');
   const apiUrl = env['SLACK_API_URL'];
   if (apiUrl && !/^https?:$/.test(URL.parse(apiUrl)?.protocol ?? '')) {
-    throw new ClientError(EXIT.usage, `Cannot use SLACK_API_URL "${apiUrl}"`, {
+    throw new ClientError('usage', `Cannot use SLACK_API_URL "${apiUrl}"`, {
       expectation: 'a URL such as https://slack-gov.com/api/',
     });
   }
@@ -57,7 +57,7 @@ function portOf(env: ProcessEnvironment): number | undefined {
   if (!env['ZONEWRIGHT_SLACK_PORT']) return undefined;
   const port = Number(env['ZONEWRIGHT_SLACK_PORT']);
   if (Number.isInteger(port) && port >= 0 && port < 65_536) return port;
-  throw new ClientError(EXIT.usage, `Cannot listen on port "${env['ZONEWRIGHT_SLACK_PORT']}"`, {
+  throw new ClientError('usage', `Cannot listen on port "${env['ZONEWRIGHT_SLACK_PORT']}"`, {
     expectation: 'ZONEWRIGHT_SLACK_PORT from 0 to 65535',
   });
 }
@@ -69,4 +69,4 @@ function required(env: ProcessEnvironment, name: string, what: string): string {
 }
 
 const missing = (name: string, what: string): ClientError =>
-  new ClientError(EXIT.usage, `Cannot start the Slack bot: ${name} is not set`, { expectation: what });
+  new ClientError('usage', `Cannot start the Slack bot: ${name} is not set`, { expectation: what });

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readProofPublicKey } from '../../connections/proofs.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { cadenceText, type Cadence } from '../../domain/schedules.ts';
@@ -109,7 +109,7 @@ export class SlackRequestHandler {
   /** Handles the text typed after `/zonewright`, other than `list` and `explain`. */
   async command(text: string, sender: SlackSender): Promise<SlackMessage> {
     if (text.length > MAX_COMMAND_LENGTH)
-      throw new ClientError(EXIT.usage, `Cannot read a command longer than ${MAX_COMMAND_LENGTH} characters`);
+      throw new ClientError('usage', `Cannot read a command longer than ${MAX_COMMAND_LENGTH} characters`);
     const words = splitSlashCommand(text);
     const [verb = 'help', ...rest] = words;
     if (verb === 'help' && rest.length === 0) return helpMessage(this.#commands);
@@ -178,7 +178,7 @@ export class SlackRequestHandler {
     if ((await withAws(context, (aws) => readProofPublicKey(aws, context.store.bucket))) === undefined)
       return;
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot use --${option} from Slack: the environment has an approval policy`,
       {
         expectation: `"zonewright ${parsed.command.name}" in a terminal, with your own AWS identity`,
@@ -207,6 +207,7 @@ export class SlackRequestHandler {
           request,
           bake === undefined ? requester : bakeRequester,
           button.request,
+          (line) => warnings.push(line),
         );
         started.push(request.id);
       }

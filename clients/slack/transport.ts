@@ -4,7 +4,7 @@ import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HTTPReceiver, LogLevel, SocketModeReceiver, type Logger, type webApi } from '@slack/bolt';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { proxyDispatcher } from '../../connections/proxy.ts';
 import type { SlackTransport } from './settings.ts';
 
@@ -35,7 +35,7 @@ async function listeningPort(port: number, listening: Promise<Server>): Promise<
   try {
     return ((await listening).address() as AddressInfo).port;
   } catch (error) {
-    throw new ClientError(EXIT.usage, `Cannot listen on port ${port}`, {
+    throw new ClientError('usage', `Cannot listen on port ${port}`, {
       cause: error,
       expectation: 'a free port in ZONEWRIGHT_SLACK_PORT',
     });
@@ -104,7 +104,7 @@ class SocketModeTransport implements Transport {
       await this.receiver.start();
     } catch (error) {
       await this.stop();
-      throw new ClientError(EXIT.usage, 'Cannot connect to Slack in Socket Mode', {
+      throw new ClientError('usage', 'Cannot connect to Slack in Socket Mode', {
         cause: error,
         expectation:
           'an app-level token (xapp-…) with the scope connections:write in SLACK_APP_TOKEN, of an app that has Socket Mode enabled',

@@ -1,7 +1,7 @@
 /** The expiry of a zone's certificates, as `zone show` and `zone health` print it. */
 import { DAY } from '../../domain/durations.ts';
 import { expiryProblems, type ZoneCertificates } from '../../domain/pki/expiry.ts';
-import { formatTable } from './output.ts';
+import { formatTable } from '../../planning/text/table.ts';
 
 const MOST_UNCHECKED = 3;
 

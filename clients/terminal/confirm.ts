@@ -1,6 +1,6 @@
 /** Prompts for confirmation before a change. Fails instead of blocking if there is no terminal. */
 import { createInterface } from 'node:readline/promises';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { Output } from './output.ts';
 
@@ -18,14 +18,14 @@ export interface Confirmation {
 export async function confirm(output: Output, { question, yes }: Confirmation): Promise<void> {
   if (yes === true) return;
   if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) {
-    throw new ClientError(EXIT.usage, `Cannot ask "${question}" without a terminal`, {
+    throw new ClientError('usage', `Cannot ask "${question}" without a terminal`, {
       expectation: '--yes',
     });
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
     const answer = await terminal.question(`${printable(question)} [y/N] `);
-    if (!/^y(es)?$/i.test(answer.trim())) throw new ClientError(EXIT.refused, 'Nothing was changed');
+    if (!/^y(es)?$/i.test(answer.trim())) throw new ClientError('refused', 'Nothing was changed');
   } finally {
     terminal.close();
   }

@@ -2,10 +2,10 @@
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
+import { formatTable } from '../../planning/text/table.ts';
 import type { OperationStatusWithSource } from '../operations/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
-import { formatTable } from './output.ts';
 import { formatUnpolledQueueWarning, formatOperationWaitLines } from './screen.ts';
 
 /** Formats the line that names the user or schedule that started an operation, and the reason given. */

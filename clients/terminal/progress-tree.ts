@@ -1,6 +1,6 @@
 /** Draws an operation's steps as a tree with durations, grouped by the part of the step id before the first slash. */
+import { formatDuration } from '../../domain/durations.ts';
 import type { StepView } from '../../domain/explain.ts';
-import { formatDuration } from './output.ts';
 import { toSingleLineCell, displayWidth, cutToColumns } from '../../planning/text/columns.ts';
 
 export interface Colors {

@@ -4,7 +4,7 @@ import {
   operationsUnsupportedByBorder,
 } from '../../domain/zone/state/border-needs.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
-import { formatTable } from './output.ts';
+import { formatTable } from '../../planning/text/table.ts';
 
 /** Formats a table of the zonewright release on each group of similar machines, then warns of outdated borders. */
 export function machineReleaseTableLines(

@@ -1,5 +1,6 @@
 /** Shows an operation's progress: redrawn in place on a terminal, and as one line per change otherwise. */
 import { createColors } from 'picocolors';
+import { formatDuration } from '../../domain/durations.ts';
 import {
   formatPausedBy,
   type Explanation,
@@ -13,7 +14,6 @@ import { printableMessage } from '../../domain/text/printable.ts';
 import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
 import { isRetryCausedByError } from '../operations/retries.ts';
 import { wrapToColumns } from '../../planning/text/columns.ts';
-import { formatDuration } from './output.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';
 

@@ -4,13 +4,13 @@ import { retentionRulesText } from '../../domain/etcd/retention.ts';
 import { rotationWarnings } from '../../domain/pki/rotation.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { formatTable } from '../../planning/text/table.ts';
 import type { MachineView } from '../../planning/zones/machines.ts';
 import { autoReplaceStatusLines } from '../../planning/zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { UnavailableSource } from '../overview/partial-reader.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { certificateLines } from './certificates.ts';
-import { formatTable } from './output.ts';
 import { machineReleaseTableLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 

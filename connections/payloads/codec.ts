@@ -9,7 +9,7 @@ import type { Payload, PayloadCodec } from '@temporalio/common';
 import protos from '@temporalio/proto';
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { ENCRYPTED_ENCODING, KEY_ID_PATTERN } from '../../domain/payload-encryption.ts';
-import { ClientError, EXIT } from '../errors.ts';
+import { ClientError } from '../errors.ts';
 
 const { Payload: PayloadMessage } = protos.temporal.api.common.v1;
 
@@ -23,7 +23,7 @@ const NONCE_BYTES = 12;
 /** A payload that this process cannot decrypt. */
 export class UnreadablePayload extends ClientError {
   constructor(reason: string) {
-    super(EXIT.usage, `Cannot decrypt a Temporal payload: ${reason}`);
+    super('usage', `Cannot decrypt a Temporal payload: ${reason}`);
   }
 }
 

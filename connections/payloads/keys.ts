@@ -12,7 +12,7 @@ import {
   type PayloadKeySettings,
 } from '../../domain/payload-encryption.ts';
 import type { ZonewrightContext } from '../contexts.ts';
-import { ClientError, EXIT } from '../errors.ts';
+import { ClientError } from '../errors.ts';
 import { EncryptionCodec } from './codec.ts';
 
 const KEY_BYTES = 32;
@@ -50,11 +50,11 @@ export async function loadPayloadKey(
       file === undefined
         ? 'an enabled KMS key, and credentials that may call kms:Decrypt on it; "zonewright aws setup" allows that for the Temporal workers'
         : 'a readable copy of the file that "zonewright payload-key --file" wrote';
-    throw new ClientError(EXIT.usage, message, { cause, expectation });
+    throw new ClientError('usage', message, { cause, expectation });
   });
   if (key.length === KEY_BYTES && idOf(key) === id) return key;
   const found = key.length === KEY_BYTES ? `"${idOf(key)}"` : `not ${KEY_BYTES} bytes in base64`;
-  throw new ClientError(EXIT.usage, `${message}: the key there is ${found}`, {
+  throw new ClientError('usage', `${message}: the key there is ${found}`, {
     expectation: `the key that "zonewright payload-key" created as "${id}"`,
   });
 }
@@ -109,7 +109,7 @@ export async function createKmsPayloadKey(
   const { Plaintext, CiphertextBlob, KeyId } = await withKms(context, kmsKey, undefined, (kms, sdk) =>
     kms.send(new sdk.GenerateDataKeyCommand({ KeyId: kmsKey, KeySpec: 'AES_256', EncryptionContext })),
   ).catch((cause: unknown) => {
-    throw new ClientError(EXIT.usage, `Cannot create a payload key with KMS key "${kmsKey}"`, {
+    throw new ClientError('usage', `Cannot create a payload key with KMS key "${kmsKey}"`, {
       cause,
       expectation: 'an enabled symmetric KMS key, and credentials that may call kms:GenerateDataKey on it',
     });
@@ -124,7 +124,7 @@ export async function createFilePayloadKey(path: string): Promise<PayloadKeySett
   const key = randomBytes(KEY_BYTES);
   await writeFile(path, `${key.toString('base64')}\n`, { flag: 'wx', mode: 0o600 }).catch(
     (cause: unknown) => {
-      throw new ClientError(EXIT.usage, `Cannot create the key file "${path}"`, {
+      throw new ClientError('usage', `Cannot create the key file "${path}"`, {
         cause,
         expectation: 'a file that does not exist yet, in a writable folder',
       });

@@ -3,7 +3,7 @@ import type { Client } from '@temporalio/client';
 import type { PayloadCodec } from '@temporalio/common';
 import { hostname } from 'node:os';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { ClientError, EXIT } from '../errors.ts';
+import { ClientError } from '../errors.ts';
 import { listRecentPollers } from '../pollers.ts';
 import type { EncryptionCodec } from './codec.ts';
 
@@ -42,7 +42,7 @@ export function refusingKeyUnknownToWorkers(codec: EncryptionCodec, client: Clie
         isKnown = workers.some(({ keyIds }) => keyIds.includes(encryptWith));
         if (!isKnown && workers.length > 0)
           throw new ClientError(
-            EXIT.usage,
+            'usage',
             `Cannot encrypt with payload key "${encryptWith}": no running Temporal worker has it`,
             {
               expectation:

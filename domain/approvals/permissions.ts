@@ -38,23 +38,16 @@ export function permittedUsers(
   return [...users].filter((user) => isPermitted(policy, user, permission, scope)).toSorted();
 }
 
-/** For each operation type, the others that can have its effect. */
-const SAME_EFFECT: Readonly<Record<string, readonly OperationType[]>> = {
-  ApplyServices: ['RollingServiceUpdate'],
-  EtcdRestore: ['RestoreObjects'],
-  LabelNode: ['UpdateZone'],
-  NodeJoin: ['NodeReplace'],
-  NodeRemove: ['NodeReplace'],
-  RestoreObjects: ['EtcdRestore'],
-  WipeZone: ['DestroyZone'],
-};
-
 /** Extends each `secondPerson` entry to the operations with the same effect. */
 export const withEquivalentOperations = (policy: ApprovalPolicy): ApprovalPolicy => ({
   ...policy,
   secondPerson: policy.secondPerson.map((entry) => ({
     ...entry,
-    operations: [...new Set(entry.operations.flatMap((type) => [type, ...(SAME_EFFECT[type] ?? [])]))],
+    operations: [
+      ...new Set(
+        entry.operations.flatMap((type) => [type, ...((traitsOf(type).alsoDoneBy ?? []) as OperationType[])]),
+      ),
+    ],
   })),
 });
 

@@ -71,9 +71,23 @@ export interface OperationDefinition<S extends InputSchema = InputSchema> {
   readonly approval: boolean;
   /** What happens after a failed step if no user answers before the deadline. */
   readonly onFailure: 'roll-back' | 'keep';
+  /** The operation is not confined to the zones that its input names. */
+  readonly everyZone?: true;
+  /** Operation types whose work it does as well. If one of them needs a second person, so does this one. */
+  readonly includes?: readonly string[];
+  /** Operation types that can have the same effect. If this one needs a second person, so do they. */
+  readonly alsoDoneBy?: readonly string[];
+  /**
+   * The arguments and options of its CLI command, in camel case. Every front end starts the operation with these, and so can
+   * `temporal workflow start`. They are a public interface: keys may be added, but never repurposed.
+   */
+  readonly shortInput: z.ZodObject;
   /**
    * The input schema. The workflow validates its input itself, because schedules and the Temporal UI bypass the
    * clients.
    */
   readonly input: S;
 }
+
+/** What the approval policy needs to know about an operation. */
+export type OperationTraits = Pick<OperationDefinition, 'approval' | 'everyZone' | 'includes' | 'alsoDoneBy'>;

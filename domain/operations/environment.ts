@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { timeLimitMsSchema, operationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 
 export const environmentOperations = {
   CleanUp: {
@@ -11,6 +12,11 @@ export const environmentOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'keep',
+    everyZone: true,
+    shortInput: z.strictObject({
+      remove: short.flag('Delete the leftover resources instead of only listing them.'),
+    }),
+
     input: operationInput.extend({
       /** Remove the leftovers. Default: only report them. */
       remove: z.boolean().default(false),

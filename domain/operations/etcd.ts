@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { deprecatedBackupFields } from '../compat/deprecated-inputs.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 import { ETCD_CLUSTERS } from '../etcd/clusters.ts';
 
 export const etcdOperations = {
@@ -12,6 +13,15 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      keepLast: short.keep('recent'),
+      keepHourly: short.keep('hourly'),
+      keepDaily: short.keep('daily'),
+      keepWeekly: short.keep('weekly'),
+      keepMonthly: short.keep('monthly'),
+    }),
+
     input: zoneOperationInput.extend({
       limitMs: timeLimitMsSchema.default(4 * HOUR),
       ...deprecatedBackupFields,
@@ -24,6 +34,8 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({ zone: short.zone, backup: short.backup.default('latest') }),
+
     input: zoneOperationInput.extend({
       backup: z.string().min(1),
       limitMs: timeLimitMsSchema.default(2 * HOUR),
@@ -36,6 +48,17 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: true,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      task: z
+        .enum(['defrag', 'disarm'])
+        .describe('`defrag` shrinks the database files; `disarm` clears alarms.'),
+      force: short.flag(
+        'With `defrag`: include every member. With `disarm`: skip members that are not responding.',
+      ),
+      corrupt: short.flag('With `disarm`: also clear CORRUPT alarms. This does not repair the data.'),
+    }),
+
     input: zoneOperationInput
       .extend({
         task: z.enum(['defrag', 'disarm']),
@@ -59,6 +82,13 @@ export const etcdOperations = {
     startedBy: ['person', 'watch'],
     approval: true,
     onFailure: 'keep',
+    alsoDoneBy: ['RestoreObjects'],
+    shortInput: z.strictObject({
+      zone: short.zone,
+      backup: short.backup,
+      avoid: short.text('Restore without this availability zone.').optional(),
+    }),
+
     input: zoneOperationInput.extend({
       /** The backup's name, or `latest` for the newest proven one. */
       backup: z.string().min(1),

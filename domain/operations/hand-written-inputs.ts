@@ -6,10 +6,10 @@ import { z } from 'zod';
 import { InvalidInput } from '../errors.ts';
 import { inputLimitIssue } from '../input/limits.ts';
 import { ownProperty, parse } from '../input/parse.ts';
-import type { OperationType } from '../operations.ts';
+import { type OperationType, operations } from '../operations.ts';
 import { BUILTIN_RECIPE } from '../recipe.ts';
 import { withRedactedReason } from '../text/actors.ts';
-import { shortInputs } from './short-inputs.ts';
+import { zoneDocument } from './short-inputs.ts';
 
 /** The options of every CLI command that starts an operation. */
 export const startOptionsSchema = z.object({
@@ -34,7 +34,7 @@ const NO_FOLDER = 'a workflow cannot read a recipe folder; use the CLI for your 
 
 /** With no `file` to name instead, the inline zone file is required. */
 const requiredSpec = {
-  spec: shortInputs.CreateZone.shape.spec.unwrap().describe('The contents of a zone file.'),
+  spec: zoneDocument.spec.unwrap().describe('The contents of a zone file.'),
 };
 
 /** The keys that are stricter than in a short input, because the worker reads no files or folders. */
@@ -62,13 +62,15 @@ const WITHOUT_FILES: { readonly [T in OperationType]?: z.ZodRawShape } = {
 /** Keys of short inputs that only a client can serve, and what to write instead. */
 const CLIENT_ONLY_KEYS: Readonly<Record<string, (type: OperationType) => string>> = {
   file: (type) =>
-    `the file's contents in "${'spec' in shortInputs[type].shape ? 'spec' : 'services'}": a workflow cannot read your files`,
+    `the file's contents in "${'spec' in operations[type].shortInput.shape ? 'spec' : 'services'}": a workflow cannot read your files`,
   supersede: () => '"queue": true, and then abort the running roll',
 };
 
 /** The schema of an operation's hand-written input. */
 export function handWrittenInputSchema(type: OperationType): z.ZodObject {
-  const shape = Object.entries(shortInputs[type].shape).filter(([key]) => !(key in CLIENT_ONLY_KEYS));
+  const shape = Object.entries(operations[type].shortInput.shape).filter(
+    ([key]) => !(key in CLIENT_ONLY_KEYS),
+  );
   return z.strictObject({
     ...Object.fromEntries(shape),
     ...WITHOUT_FILES[type],
@@ -81,7 +83,7 @@ const FULL_INPUT_KEYS = ['environment', 'bucket', 'facts', 'content'];
 
 /** True if a workflow's input is hand-written, and not the full input that a client or a parent workflow builds. */
 export const isHandWrittenInput = (type: string, input: unknown): type is OperationType =>
-  ownProperty(shortInputs, type) !== undefined &&
+  ownProperty(operations, type) !== undefined &&
   typeof input === 'object' &&
   input !== null &&
   !Array.isArray(input) &&
@@ -99,7 +101,7 @@ export function parseHandWrittenInput(type: OperationType, input: object): HandW
   if (tooLarge !== undefined) throw new InvalidInput(what, [tooLarge]);
   for (const [path, value] of Object.entries(input)) {
     const expected =
-      path in shortInputs[type].shape ? ownProperty(CLIENT_ONLY_KEYS, path)?.(type) : undefined;
+      path in operations[type].shortInput.shape ? ownProperty(CLIENT_ONLY_KEYS, path)?.(type) : undefined;
     if (expected !== undefined) throw new InvalidInput(what, [{ path, value, expected }]);
   }
   const parsed = parse(handWrittenInputSchema(type), input, what);

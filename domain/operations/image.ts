@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { bakeInputsSchema } from '../image/bake.ts';
 import { operationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 
 export const imageOperations = {
   BakeAmi: {
@@ -10,6 +11,22 @@ export const imageOperations = {
     startedBy: ['person'],
     approval: false,
     onFailure: 'roll-back',
+    everyZone: true,
+    shortInput: z.strictObject({
+      recipe: short.text('A folder with a `recipe.yaml`, or `builtin:zone`.'),
+      kubernetes: short.text("The Kubernetes version (default: the recipe's).").optional(),
+      source: short.text('The id or name of the source AMI, if the recipe specifies none.').optional(),
+      instanceType: short
+        .text("The type of the EC2 instance that builds the image (default: the recipe's).")
+        .optional(),
+      availabilityZone: short
+        .text('The availability zone of the EC2 instance that builds the image.')
+        .optional(),
+      securityUpdates: short.flag(
+        "Apply the distribution's security updates, even if the image is already baked.",
+      ),
+    }),
+
     input: operationInput.extend({
       content: bakeInputsSchema,
       bucket: z.string().min(3),

@@ -3,6 +3,7 @@ import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../zone/operations/join.ts';
 import { labelChangesSchema } from '../zone/operations/label.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
 
 /** How long a drain may take before the user is asked what to do. */
@@ -35,6 +36,20 @@ export const nodeOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    alsoDoneBy: ['NodeReplace'],
+    shortInput: z.strictObject({
+      zone: short.zone,
+      role: z.enum(JOINING_ROLES).default('worker').describe('The role of the new machine.'),
+      pool: short.wholeNumber(
+        0,
+        short.MAX_COUNT,
+        'The index of the worker node pool, from 0 (required if there are several).',
+      ),
+      machine: short
+        .text('The name of the new machine, e.g. `worker-2` (default: the lowest free number).')
+        .optional(),
+    }),
+
     input: zoneOperationInput.extend({
       role: z.enum(JOINING_ROLES),
       /** The name, such as `worker-2`. The caller chooses it, so a repeated request means the same machine. */
@@ -51,6 +66,15 @@ export const nodeOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
+    alsoDoneBy: ['NodeReplace'],
+    shortInput: z.strictObject({
+      zone: short.zone,
+      node: short.node,
+      force: short.force,
+      last: short.flag('Allow removing the last machine of its role.'),
+      drainDeadline: short.drainDeadline,
+    }),
+
     input: removalInput.extend({ last: z.boolean().default(false) }),
   },
   NodeReplace: {
@@ -60,6 +84,18 @@ export const nodeOperations = {
     startedBy: ['person', 'watch'],
     approval: true,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      node: short.node,
+      pool: short.wholeNumber(
+        0,
+        short.MAX_COUNT,
+        "The index of the worker node pool, from 0 (default: the old node's).",
+      ),
+      force: short.force,
+      drainDeadline: short.drainDeadline,
+    }),
+
     input: removalInput.extend({
       /** The name of the replacement machine. Default: an unused machine name of the same role. */
       joining: z.string().min(1).optional(),
@@ -79,6 +115,15 @@ export const nodeOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    alsoDoneBy: ['UpdateZone'],
+    shortInput: z.strictObject({
+      zone: short.zone,
+      node: short.node,
+      labels: z
+        .record(z.string(), z.string().nullable())
+        .describe('The labels to set. `null` removes a label.'),
+    }),
+
     input: zoneOperationInput.extend({ machine: z.string().min(1), labels: labelChangesSchema }),
   },
 } as const satisfies Record<string, OperationDefinition>;

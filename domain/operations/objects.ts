@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 
 export const namespaceNameSchema = z
   .string()
@@ -36,6 +37,17 @@ export const objectOperations = {
     startedBy: ['person', 'schedule'],
     approval: true,
     onFailure: 'keep',
+    alsoDoneBy: ['EtcdRestore'],
+    shortInput: z.strictObject({
+      zone: short.zone,
+      backup: short.backup,
+      namespace: short.text('Restore only the objects of this namespace.').optional(),
+      allNamespaces: short.flag('Restore the objects of all namespaces, and the cluster-scoped ones.'),
+      fromZone: short
+        .text('Take the objects from a backup of this zone, which need not exist any more.')
+        .optional(),
+    }),
+
     input: zoneOperationInput.extend({
       ...objectRestoreFields,
       /** Set by a parent operation that has just created the zone, so there is nothing for a safety backup to save. */

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { ROTATION_PHASES, ROTATION_TARGETS } from '../pki/rotation-names.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 
 export const pkiOperations = {
   RotateKeys: {
@@ -10,6 +11,20 @@ export const pkiOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      targets: z
+        .array(z.enum([...ROTATION_TARGETS, 'all']))
+        .optional()
+        .describe('What to replace. Required without `resume`.'),
+      resume: short.flag('Continue the rotation that is under way.'),
+      until: z.enum(ROTATION_PHASES).optional().describe('The last phase to run. Default: all that remain.'),
+      restartPods: z
+        .boolean()
+        .optional()
+        .describe('Restart the pods that know only the old Kubernetes CA. Default: true.'),
+    }),
+
     input: zoneOperationInput.extend({
       /** What to replace. Empty to resume the rotation that is under way. */
       targets: z.array(z.enum([...ROTATION_TARGETS, 'all'])),

@@ -6,6 +6,7 @@ import { zoneFactsSchema } from '../zone/layout/facts.ts';
 import { zoneSpecSchema } from '../zone/spec/spec.ts';
 import { zoneNameSchema, zoneNumber } from '../zone/spec/zone-names.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 import { objectRestoreFields } from './objects.ts';
 
 export const recoveryOperations = {
@@ -18,6 +19,12 @@ export const recoveryOperations = {
     approval: true,
     // After a disaster, a zone that lacks one service is worth more than none.
     onFailure: 'keep',
+    includes: ['CreateZone', 'RestoreObjects', 'ApplyServices'],
+    shortInput: z.strictObject({
+      ...short.zoneDocument,
+      fromBackup: short.text("`ZONE` for that zone's newest proven backup, or `ZONE/BACKUP`."),
+    }),
+
     input: zoneOperationInput.extend({
       /** The specification of the new zone, whose name is `zone`. */
       spec: zoneSpecSchema,
@@ -35,6 +42,13 @@ export const recoveryOperations = {
     // Creating a schedule approves its drills in advance.
     approval: true,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      backup: short.backup.default('latest'),
+      into: short.text('The name of the temporary zone (default: a free one).').optional(),
+      timeout: short.duration('Fail if the services do not answer within this time (default: `2h`).'),
+    }),
+
     input: zoneOperationInput.extend({
       zone: zoneNameSchema,
       /** Default: the newest proven backup. */

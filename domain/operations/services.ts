@@ -3,6 +3,7 @@ import { serviceName } from '../services/spec/attributes.ts';
 import { rollOptionsSchema } from '../services/plan/roll.ts';
 import { serviceSchema } from '../services/spec/service.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
+import * as short from './short-inputs.ts';
 
 /** How long a failed rolling update waits for the user's answer. It is short, as old and new instances both run. */
 const QUESTION_MS = 15 * 60_000;
@@ -20,6 +21,17 @@ export const servicesOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    includes: ['RollingServiceUpdate'],
+    alsoDoneBy: ['RollingServiceUpdate'],
+    shortInput: z.strictObject({
+      zone: short.text('The name of the zone (default: the only active zone).').optional(),
+      ...short.servicesDocument,
+      only: z.array(z.string().min(1)).min(1).optional().describe('Change only these services.'),
+      prune: short.flag('Also remove services that are not in the services file.'),
+      remove: short.text('Stop and remove this service, instead of applying a services file.').optional(),
+      ...short.rolloutSettings,
+    }),
+
     input: onServices.extend({
       /**
        * The hash under which the service specifications are stored in the zone store. They can be too large for the
@@ -45,6 +57,30 @@ export const servicesOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      service: short.text('The name of the service.'),
+      image: z
+        .union([z.string().min(1), z.array(z.string().min(1)).min(1)])
+        .optional()
+        .describe('The new container image. With several containers, a list of `<container>=<image>`.'),
+      ...short.servicesDocument,
+      restart: short.flag('Replace the instances with new ones of the same version.'),
+      instances: z
+        .union([z.number().int().min(0), z.literal('all')], { error: 'a whole number such as 8, or "all"' })
+        .optional()
+        .describe('Scale to this number of instances, or `"all"` for one on each eligible worker node.'),
+      rollback: short.flag('Roll back to an earlier revision.'),
+      to: short.wholeNumber(
+        1,
+        short.MAX_COUNT,
+        'With `rollback`: the revision number (default: the previous revision).',
+      ),
+      ...short.rolloutSettings,
+      queue: short.flag('If the service is already rolling, start after that roll ends.'),
+      supersede: short.flag('If the service is already rolling, undo that roll and then start.'),
+    }),
+
     input: onServices.extend({
       service: serviceName,
       spec: serviceSchema,

@@ -10,6 +10,7 @@ import {
   operationInput,
   type OperationDefinition,
 } from './definition.ts';
+import * as short from './short-inputs.ts';
 
 /** DNS names that point at the promoted zone in addition to the wildcard. */
 const followingNames = z.array(z.string().min(1)).max(100).default([]);
@@ -22,6 +23,8 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    shortInput: z.strictObject(short.zoneDocument),
+
     input: operationInput.extend({
       zone: z.string().min(1),
       spec: zoneSpecSchema,
@@ -38,6 +41,8 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
+    shortInput: z.strictObject({ zone: short.zone }),
+
     input: zoneOperationInput,
   },
   UpdateZone: {
@@ -47,6 +52,21 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    includes: ['NodeJoin', 'NodeRemove', 'NodeReplace'],
+    shortInput: z.strictObject({
+      ...short.zoneDocument,
+      image: short.flag("Also move the machines to the image that the zone's recipe currently builds."),
+      zoneProxy: short.flag("Also connect the borders to the context's zone proxy."),
+      reapply: z
+        .array(z.string().min(1))
+        .min(1)
+        .optional()
+        .describe('Apply these entries of `resources` even if they seem unchanged.'),
+      securityUpdates: short.flag(
+        "Like `image`, but bake it again with the distribution's security updates.",
+      ),
+    }),
+
     input: zoneOperationInput.extend({
       spec: existingZoneSpecSchema,
       imageId: z.string().min(1),
@@ -63,6 +83,22 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    includes: ['CreateZone', 'ApplyServices', 'RestoreObjects', 'PromoteZone', 'DestroyZone'],
+    shortInput: z.strictObject({
+      zone: short.text('The name of the zone to replace.'),
+      ...short.zoneDocument,
+      image: short
+        .text('The AMI id of the new zone. Without a zone file, the new zone is a copy of the old one.')
+        .optional(),
+      soak: short.duration(
+        'How long the new zone serves traffic before the old one can be destroyed (default: `10m`).',
+      ),
+      loseVolumes: short.flag(
+        'Proceed even if the old zone has persistent volumes that are not declared recreatable.',
+      ),
+      carryObjects: short.flag("Copy the old zone's Kubernetes objects to the new zone, through a backup."),
+    }),
+
     input: zoneOperationInput.extend({
       /** The specification of the new zone. */
       spec: zoneSpecSchema,
@@ -90,6 +126,10 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
+    includes: ['DestroyZone'],
+    alsoDoneBy: ['DestroyZone'],
+    shortInput: z.strictObject({ zone: short.zone }),
+
     input: zoneOperationInput,
   },
   AdoptZone: {
@@ -100,6 +140,11 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
+    shortInput: z.strictObject({
+      zone: short.zone,
+      remove: short.flag("Also delete resources that have the zone's tags but are not in a zone manifest."),
+    }),
+
     input: zoneOperationInput.extend({
       /** Also remove resources that are tagged with the zone but are not in its manifest. */
       remove: z.boolean().default(false),
@@ -113,6 +158,15 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
+    includes: ['NodeReplace'],
+    shortInput: z.strictObject({
+      zone: short.zone,
+      image: short
+        .text('An AMI id, a recipe folder or `builtin:zone` (the default, if the zone uses it).')
+        .optional(),
+      directorsDown: short.flag('Migrate without waiting for the directors.'),
+    }),
+
     input: zoneOperationInput.extend({
       /** The image of the borders, and of every machine that joins later. */
       imageId: zoneFactsSchema.shape.imageId,
@@ -133,6 +187,8 @@ export const zoneOperations = {
     startedBy: ['person', 'schedule', 'watch'],
     approval: false,
     onFailure: 'keep',
+    shortInput: z.strictObject({ zone: short.zone }),
+
     input: zoneOperationInput.extend({ limitMs: timeLimitMsSchema.optional() }),
   },
   PromoteZone: {
@@ -141,7 +197,14 @@ export const zoneOperations = {
     again: 'refused',
     startedBy: ['person'],
     approval: true,
-    onFailure: 'roll-back',
+    onFailure: 'roll-back', // It takes traffic away from whichever zones have it.
+    everyZone: true,
+    shortInput: z.strictObject({
+      zone: short.zone,
+      share: short.wholeNumber(0, 100, 'The percentage of DNS traffic to send to this zone (default: 100).'),
+      withdraw: short.flag('Delete the DNS records instead.'),
+    }),
+
     input: zoneOperationInput.extend({
       names: followingNames,
       /** Change the records only if they still point at this zone. */

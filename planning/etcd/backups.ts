@@ -8,7 +8,7 @@ import {
 } from '../../domain/etcd/retention-record.ts';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { findZone } from '../zones/find-zone.ts';
@@ -75,7 +75,7 @@ export function chooseBackup<B extends Pick<Backup, 'backup'>>(
   if (name === LATEST_BACKUP_ALIAS) {
     const latest = backups.find(wanted.isFit);
     if (latest) return latest;
-    throw new ClientError(EXIT.usage, `Cannot find a ${wanted.what} of zone "${zone}"`, {
+    throw new ClientError('usage', `Cannot find a ${wanted.what} of zone "${zone}"`, {
       expectation: listedBy
         ? `one that "${listedBy}" shows`
         : `an existing backup; create one with "zonewright etcd backup ${zone}"`,
@@ -86,7 +86,7 @@ export function chooseBackup<B extends Pick<Backup, 'backup'>>(
   const [found] = matching;
   if (found && matching.length === 1) return found;
   const problem = found ? `${matching.length} backups match` : 'no backup has this name';
-  throw new ClientError(EXIT.usage, `Cannot tell which backup of zone "${zone}" is "${name}": ${problem}`, {
+  throw new ClientError('usage', `Cannot tell which backup of zone "${zone}" is "${name}": ${problem}`, {
     expectation: `"${LATEST_BACKUP_ALIAS}" or a name that "${listedBy ?? `zonewright etcd backups ${zone}`}" shows`,
   });
 }

@@ -1,6 +1,6 @@
 /** Reads the size and alarms of a zone's etcd clusters, through its border. */
 import type { Client } from '@temporalio/client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { EtcdUsage } from '../../domain/etcd/upkeep.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
@@ -9,7 +9,7 @@ export async function queryEtcdUsage(client: Client, zone: string): Promise<Etcd
   const usages = await runQueryWorkflow<EtcdUsage[]>(client, 'LookAtEtcd', { zone });
   if (usages !== undefined) return usages;
   throw new ClientError(
-    EXIT.failed,
+    'failed',
     `Cannot read the size of the etcd of zone "${zone}": etcd or the border is not responding, or the border runs an older release`,
     { expectation: `a healthy zone; see "zonewright zone health ${zone}"` },
   );

@@ -5,8 +5,8 @@ import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
-import { describeInstances } from '../account/instances.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { describeInstances } from '../zones/ec2-readers.ts';
 
 const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2Sdk();
 
@@ -64,7 +64,7 @@ export async function findImage(aws: Pick<AwsClients, 'ec2'>, idOrName: string):
   const images = await listImages(aws);
   const found = images.find(({ id, name }) => id === idOrName || name === idOrName);
   if (found !== undefined) return found;
-  throw new ClientError(EXIT.usage, `Cannot find image "${idOrName}"`, {
+  throw new ClientError('usage', `Cannot find image "${idOrName}"`, {
     expectation: 'an image id or name that "zonewright image list" shows',
   });
 }
@@ -94,7 +94,7 @@ export async function findResourcesUsingImage(
     { Name: 'image-id', Values: [image.id] },
     { Name: 'instance-state-name', Values: ['pending', 'running', 'stopping', 'stopped'] },
   ];
-  const machines = (await describeInstances(ec2, Filters)).map(({ InstanceId = '' }) => InstanceId);
+  const machines = (await describeInstances({ ec2 }, Filters)).map(({ InstanceId = '' }) => InstanceId);
   return [...zones.map(({ domain }) => `zone ${domain}`), ...machines.map((id) => `machine ${id}`)];
 }
 

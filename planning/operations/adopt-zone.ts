@@ -1,11 +1,12 @@
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { scheduleText } from '../../domain/schedules.ts';
 import type { AdoptionPlan, AdoptionProblem } from '../../domain/zone/operations/adopt.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { queryAdoptionPlan } from '../zones/inspect.ts';
 import { autoReplaceRulesText } from '../zones/watch.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /**
@@ -13,16 +14,15 @@ import type { RequestDependencies } from '../sources.ts';
  *
  * @throws {ClientError} if the zone does not exist or is destroyed
  */
-export async function prepareAdoptZone(
+export async function prepare(
   { context, temporal }: RequestDependencies,
-  name: string,
-  { remove = false }: { readonly remove?: boolean },
+  { zone: name, remove = false }: ParsedShortInput<'AdoptZone'>,
 ): Promise<OperationRequest<'AdoptZone'>> {
   const { zone, domain, environment, state } = await findZone(name, context);
   if (state === 'destroyed')
-    throw new ClientError(EXIT.refused, `Cannot adopt zone "${domain}": it is destroyed`);
+    throw new ClientError('refused', `Cannot adopt zone "${domain}": it is destroyed`);
   const found = await queryAdoptionPlan(await temporal(), { zone, environment, remove });
-  return operationRequest({
+  return {
     type: 'AdoptZone',
     id: `adopt-${zone}`,
     question: `Adopt ${domain}? Operations that were running on it can no longer change it.`,
@@ -32,7 +32,7 @@ export async function prepareAdoptZone(
     hash: found.hash,
     input: { zone, environment, bucket: context.store.bucket, remove },
     done: doneText,
-  });
+  };
 }
 
 function planText(found: AdoptionPlan): string {

@@ -1,3 +1,4 @@
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import {
   formatServicesApplyPlan,
   changedServices,
@@ -9,19 +10,20 @@ import { withAws } from '../../connections/aws.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { defined, invalidKey, refuseTogether, requireDocument } from '../input/short-input.ts';
 import { requireService, readZoneState } from '../services/zone-state.ts';
 import { uploadServicesSpec } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import { parseRollFlags, type RollFlags } from '../services/roll-options.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
+import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
 
-export interface ApplyServicesOptions extends RollFlags {
+interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
   readonly zone?: string;
   /** Also stop services that are not in the file. */
@@ -30,12 +32,30 @@ export interface ApplyServicesOptions extends RollFlags {
   readonly only?: string[];
 }
 
+/** `service apply`, or `service rm`. */
+export async function prepare(
+  sources: RequestDependencies,
+  input: ParsedShortInput<'ApplyServices'>,
+  { what }: PlanningOptions,
+): Promise<OperationRequest<'ApplyServices'>> {
+  const { zone, only, prune, remove } = input;
+  const flags = rollFlagsOf(input, what);
+  if (remove === undefined) {
+    const file = requireDocument(input, 'services', what);
+    return prepareApplyServices(sources, file, { ...flags, ...defined({ zone, only, prune }) });
+  }
+  for (const other of ['file', 'services', 'only', 'prune'] as const)
+    refuseTogether(input, ['remove', other], what);
+  if (zone === undefined) throw invalidKey(what, 'zone', zone, 'the zone to remove the service from');
+  return prepareServiceRemoval(sources, zone, remove, flags);
+}
+
 /**
  * Plans applying a services file to a zone.
  *
  * @throws {InvalidInput} if the file is invalid; it is validated before AWS or Temporal is contacted
  */
-export async function prepareApplyServices(
+async function prepareApplyServices(
   sources: RequestDependencies,
   servicesFile: UserDocument,
   flags: ApplyServicesOptions,
@@ -57,7 +77,7 @@ export async function prepareApplyServices(
 }
 
 /** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
-export async function prepareServiceRemoval(
+async function prepareServiceRemoval(
   sources: RequestDependencies,
   name: string,
   service: string,
@@ -93,7 +113,7 @@ function requestApply(
     adjusted: [],
     removed: [],
   };
-  return operationRequest({
+  return {
     type: 'ApplyServices',
     ...naming,
     plan: [
@@ -116,7 +136,7 @@ function requestApply(
     },
     provide: () => withAws(context, (aws) => uploadServicesSpec(aws, bucket, services)),
     done: appliedText,
-  });
+  };
 }
 
 const appliedText = ({

@@ -1,42 +1,29 @@
 import { asClientError, withAws } from '../../connections/aws.ts';
 import { bakeId } from '../../domain/image/bake.ts';
 import { parse } from '../../domain/input/parse.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { supportedKubernetesVersion } from '../../domain/zone/spec/fields.ts';
 import { followBakeLog } from '../images/bake-log.ts';
-import {
-  prepareBakeRequest,
-  uploadBakeRecipe,
-  type BakeRequest,
-  type BuilderInstanceOptions,
-} from '../images/request-bake.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import { prepareBakeRequest, uploadBakeRecipe, type BakeRequest } from '../images/request-bake.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
-
-export interface BakeOptions extends BuilderInstanceOptions {
-  /** Id or name of the source AMI, for recipes that specify none. Default: the context's `sourceImage`. */
-  readonly source?: string;
-  /** Overrides the recipe's Kubernetes version. */
-  readonly kubernetes?: string;
-  /** Apply the distribution's security updates, even if the image is already baked. */
-  readonly securityUpdates?: boolean;
-}
 
 /**
  * Packs a recipe, resolves its source image and plans the bake.
  *
  * @throws {InvalidInput} if the recipe is invalid
  */
-export async function prepareBakeAmi(
+export async function prepare(
   sources: RequestDependencies,
-  folder: string,
   {
+    recipe: folder,
     source = sources.context.sourceImage,
     instanceType,
     availabilityZone,
     kubernetes,
     securityUpdates,
-  }: BakeOptions = {},
+  }: ParsedShortInput<'BakeAmi'>,
 ): Promise<OperationRequest<'BakeAmi'>> {
   if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
   const { context, tool: resolveTool, progress: onProgress } = sources;
@@ -65,7 +52,7 @@ export function buildBakeOperationRequest(
   const { content } = bake.input;
   const existing = bake.baked;
   const id = bakeId(content);
-  return operationRequest({
+  return {
     type: 'BakeAmi',
     id: bake.workflowId,
     question: `Bake ${content.recipe.name}?`,
@@ -90,7 +77,7 @@ export function buildBakeOperationRequest(
           for (const line of lines) progress(`${source} | ${line}`);
       }),
     done: bakedText,
-  });
+  };
 }
 
 function planText(id: string, { input, sourceImage, baked: existing }: BakeRequest): string {

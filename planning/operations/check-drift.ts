@@ -1,16 +1,17 @@
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { driftText } from '../../domain/zone/operations/drift.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /** Plans a comparison of a zone's AWS resources with its manifest. @throws {ClientError} unless the zone is active */
-export async function prepareCheckDrift(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
+  { zone: name }: ParsedShortInput<'CheckDrift'>,
 ): Promise<OperationRequest<'CheckDrift'>> {
   const manifest = await findActiveZone(name, context);
   const { zone, environment, domain } = manifest;
-  return operationRequest({
+  return {
     type: 'CheckDrift',
     id: `drift-${zone}`,
     question: `Compare ${domain} with its manifest?`,
@@ -19,5 +20,5 @@ export async function prepareCheckDrift(
     hash: 'compare',
     input: { zone, environment, bucket: context.store.bucket },
     done: driftText,
-  });
+  };
 }

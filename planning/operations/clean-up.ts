@@ -1,15 +1,16 @@
-import { formatTable } from '../../clients/terminal/output.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { formatTable } from '../text/table.ts';
 
 /** Plans a clean-up after terminated or timed-out operations. Their resources are deleted only if `remove` is set. */
-export function prepareCleanUp(
+export async function prepare(
   { context }: RequestDependencies,
-  remove: boolean,
-): OperationRequest<'CleanUp'> {
+  { remove = false }: ParsedShortInput<'CleanUp'>,
+): Promise<OperationRequest<'CleanUp'>> {
   const environment = context.environment.name;
   const what = 'resources left by operations that were terminated or timed out';
-  return operationRequest({
+  return {
     type: 'CleanUp',
     id: `clean-up-${environment}`,
     question: remove ? `Remove ${what}?` : `List ${what}?`,
@@ -19,7 +20,7 @@ export function prepareCleanUp(
     hash: remove ? 'remove' : 'report',
     input: { environment, remove },
     done: cleanedText,
-  });
+  };
 }
 
 const KEEP_REASONS: Readonly<Record<string, string>> = {

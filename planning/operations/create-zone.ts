@@ -1,15 +1,16 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
+import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { formatZonePlan, type PlanPrintContext } from '../../domain/zone/operations/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { assertNoUrlCredentialsInZone } from '../input/credentials-in-files.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
-import { drawPlan } from '../../clients/pictures/plan.ts';
 import { readPrices } from '../account/prices.ts';
 import { formatQuotaUsage } from '../account/quotas.ts';
+import { requireDocument } from '../input/short-input.ts';
 import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
 import { firstFreeZoneIndex, assertZoneBelongsToAccount } from '../zones/zone-index.ts';
 import { uploadInitialResources } from '../zones/initial-resources.ts';
@@ -25,17 +26,28 @@ import {
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
-export const prepareCreateZone = async (
+export async function prepare(
   sources: RequestDependencies,
-  file: UserDocument,
-): Promise<OperationRequest<'CreateZone'>> => {
-  const read = await readNewZoneSpec(sources.context, file);
-  return prepareCreateZoneFromSpec(sources, read, documentName(file));
-};
+  input: ParsedShortInput<'CreateZone'>,
+  { what }: PlanningOptions,
+): Promise<OperationRequest<'CreateZone'>> {
+  const file = requireDocument(input, 'spec', what);
+  return prepareCreateZoneFromSpec(sources, await readNewZoneSpec(sources.context, file), documentName(file));
+}
+
+/** Another zone may have taken the address range meanwhile. A drill's zone is never peered, so it may overlap. */
+export async function recheck(
+  { context }: RequestDependencies,
+  { zone, spec, facts }: InputOf<'CreateZone'>,
+): Promise<void> {
+  if (facts.drill !== undefined) return;
+  const others = await withAws(context, (aws) => listZoneManifests(aws, context.store.bucket));
+  assertNoCidrOverlap(`the zone file of ${zone}`, spec, others);
+}
 
 /** Reads the zone file of a new zone, and chooses the zone's number if the file has none. */
 export const readNewZoneSpec = (context: ZonewrightContext, file: UserDocument): Promise<LoadedZoneSpec> =>
@@ -97,7 +109,7 @@ function mustBeNew(existing: ZoneManifest | undefined): void {
   if (existing === undefined || existing.state === 'destroyed') return;
   const { zone, domain, state, operation } = existing;
   const by = operation === undefined ? '' : ` by operation "${operation}"`;
-  throw new ClientError(EXIT.refused, `Cannot create zone "${domain}": it is ${state}${by}`, {
+  throw new ClientError('refused', `Cannot create zone "${domain}": it is ${state}${by}`, {
     expectation: `a zone that does not exist; inspect this one with "zonewright zone show ${zone}"`,
   });
 }
@@ -121,17 +133,13 @@ function requestOf(
   const { spec, facts, naming, quotas } = prepared;
   const { plan, costs } = pricedPlan(prepared, imageId);
   const { zone, domain, environment, hash } = plan;
-  return operationRequest({
+  return {
     type: 'CreateZone',
     id: `create-${zone}`,
     question: `Create zone ${domain}?`,
     plan: `${formatZonePlan(plan, costs, surroundingsOf(prepared))}${notesOn(prepared)}`,
     document: { plan, hash, costs, naming, quotas, bake: null },
-    picture: () =>
-      drawPlan(
-        spec,
-        plan.machines.map((machine) => [machine, 'created']),
-      ),
+    drawing: { spec, machines: plan.machines.map((machine) => [machine, 'created']) },
     hash,
     input: { environment, zone, spec, facts: { ...facts, imageId } },
     provide: async () => {
@@ -142,7 +150,7 @@ function requestOf(
       await uploadRecipeForExternalHosts(context, spec, prepared.bake);
     },
     done: createdText,
-  });
+  };
 }
 
 /** A provisional request for a zone whose image is not baked yet. The plan can be approved only after the bake. */

@@ -1,7 +1,8 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { hashOfDestroyPlan, planDestroy } from '../../domain/zone/operations/destroy.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
@@ -9,11 +10,11 @@ import {
   uncheckedDnsRecordsWarning,
   type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
+import { formatTable } from '../text/table.ts';
 import { deletedSchedulesText, tryListScheduleIds } from '../zones/zone-schedules.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
 import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import {
   tryListClusterResources,
@@ -27,15 +28,15 @@ import { readZoneStateForManifest } from '../services/zone-state.ts';
  *
  * @throws {ClientError} if the zone does not exist, is already destroyed, or DNS records still point at it
  */
-export async function prepareDestroyZone(
+export async function prepare(
   sources: RequestDependencies,
-  name: string,
+  { zone: name }: ParsedShortInput<'DestroyZone'>,
 ): Promise<OperationRequest<'DestroyZone'>> {
   const { context } = sources;
   const manifest = await findZone(name, context);
   const { zone, domain, environment, state } = manifest;
   if (state === 'destroyed')
-    throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is already destroyed`);
+    throw new ClientError('refused', `Cannot destroy zone "${domain}": it is already destroyed`);
   const uncheckedNote = uncheckedDnsRecordsWarning(zone, await assertNoDnsPointsAtZone(context, manifest));
   const [services, inCluster, schedules] = await Promise.all([
     servicesIn(context, manifest),
@@ -45,7 +46,7 @@ export async function prepareDestroyZone(
   const layers = zoneDeletionBatches(manifest);
   const parts = layers.flat();
   const hash = hashOfDestroyPlan(manifest);
-  return operationRequest({
+  return {
     type: 'DestroyZone',
     id: `destroy-${zone}`,
     question: `Destroy zone ${domain} and its ${parts.length} resources?`,
@@ -61,7 +62,7 @@ export async function prepareDestroyZone(
     input: { zone, environment, bucket: context.store.bucket },
     done: ({ removed, left }) =>
       `${domain} is destroyed (${removed} resources); ${left === undefined ? 'nothing is left' : `resources created by the zone's Kubernetes cluster remain in the account: ${left}`}`,
-  });
+  };
 }
 
 /** Lists a zone's service names. Never rejects: a zone with a damaged services record must still be destroyable. */
@@ -103,7 +104,7 @@ async function assertNoDnsPointsAtZone(
     ]),
   );
   const refuse = (why: string, expectation: string) =>
-    new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": ${why}`, { expectation });
+    new ClientError('refused', `Cannot destroy zone "${domain}": ${why}`, { expectation });
   const why = whyTrafficBlocksZoneDestroy(zone, record);
   if (why !== undefined)
     throw refuse(why, `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`);

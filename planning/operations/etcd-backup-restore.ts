@@ -1,30 +1,39 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import { planRetention, retentionRulesText, type Retention } from '../../domain/etcd/retention.ts';
+import { planRetention, retentionRulesText } from '../../domain/etcd/retention.ts';
 import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
-import { cadenceText, type Cadence } from '../../domain/schedules.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
+import { cadenceText } from '../../domain/schedules.ts';
 import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
-import { formatMegabytes, formatTable } from '../../clients/terminal/output.ts';
+import { defined } from '../input/short-input.ts';
+import { formatMegabytes, formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
-
-export interface BackupOptions extends Pick<Cadence, 'cron' | 'timeZone'> {
-  /** New retention rules for the zone. Omitted rules keep their current values. */
-  readonly rules?: Partial<Retention>;
-  /** The interval between backups in milliseconds, if they are to be scheduled. */
-  readonly everyMs?: number | undefined;
-}
+import type { OperationRequest, OperationResult } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
 /**
  * Plans a backup, and shows which older backups retention would keep and delete once the new one is verified.
  *
  * @throws {ClientError} if the zone does not exist or is not active
  */
-export async function prepareEtcdBackup(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  { rules = {}, everyMs, ...calendar }: BackupOptions = {},
+  {
+    zone: name,
+    keepLast,
+    keepHourly,
+    keepDaily,
+    keepWeekly,
+    keepMonthly,
+  }: ParsedShortInput<'EtcdBackupRestore'>,
+  { cadence }: PlanningOptions,
 ): Promise<OperationRequest<'EtcdBackupRestore'>> {
+  const rules = defined({
+    last: keepLast,
+    hourly: keepHourly,
+    daily: keepDaily,
+    weekly: keepWeekly,
+    monthly: keepMonthly,
+  });
   const { zone, environment, domain } = await findActiveZone(name, context);
   const [backups, now] = await Promise.all([
     listZoneBackups(context, zone),
@@ -33,18 +42,18 @@ export async function prepareEtcdBackup(
   const hasNewRules = Object.keys(rules).length > 0;
   const next = hasNewRules ? withRetentionRules(now, rules) : now;
   const { keep, remove } = previewRetentionAfterNextBackup(backups, next);
-  const frequency = everyMs === undefined ? 'once' : cadenceText({ everyMs, ...calendar });
+  const frequency = cadence === undefined ? 'once' : cadenceText(cadence);
   const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
   const rows = [
     ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
     ...remove.map((backup) => [backup, 'delete', 'no retention rule keeps it']),
   ];
-  return operationRequest({
+  return {
     type: 'EtcdBackupRestore',
     id: `backup-${zone}`,
     question: `Back up etcd of ${domain}?`,
     plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${retentionRulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
-    document: { zone, everyMs: everyMs ?? null, ...calendar, rules: next.rules, keep, remove },
+    document: { zone, ...cadence, everyMs: cadence?.everyMs ?? null, rules: next.rules, keep, remove },
     ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
     // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
     hash: JSON.stringify(next.rules),
@@ -56,7 +65,7 @@ export async function prepareEtcdBackup(
         }
       : {}),
     done: backedUpText,
-  });
+  };
 }
 
 const deletionWarning = (zone: string, remove: readonly string[]): string =>

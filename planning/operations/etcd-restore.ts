@@ -1,5 +1,7 @@
+import { formatDuration } from '../../domain/durations.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { RecoveryPlan } from '../../domain/zone/operations/restore-recovery.ts';
@@ -7,23 +9,20 @@ import { withNamedOutages, type ObservedMachine } from '../../domain/zone/state/
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
-import { formatDuration } from '../../clients/terminal/output.ts';
-import { describeControlPlane } from '../zones/control-plane.ts';
+import { describeControlPlane } from '../zones/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { deprecatedRestoreFields } from '../compat/json-fields.ts';
 
 /** Plans a restore. Problems with the backup or the zone are reported before the operation starts. */
-export async function prepareEtcdRestore(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  wanted: string,
-  avoid?: string,
+  { zone: name, backup: wanted, avoid }: ParsedShortInput<'EtcdRestore'>,
 ): Promise<OperationRequest<'EtcdRestore'>> {
   const manifest = await findActiveZone(name, context);
   await assertBordersSupportOperation(context, manifest, { type: 'EtcdRestore' });
@@ -36,13 +35,17 @@ export async function prepareEtcdRestore(
   if (!isProven(backup)) {
     const message = `Cannot restore zone "${zone}" from backup "${backup.backup}": it is ${backup.state}`;
     const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
-    throw new ClientError(EXIT.refused, message, { expectation });
+    throw new ClientError('refused', message, { expectation });
   }
   await assertZoneImageUsable(context, manifest);
-  const observed = withNamedOutages(await describeControlPlane(context, manifest), manifest, avoid);
+  const observed = withNamedOutages(
+    await withAws(context, (aws) => describeControlPlane(aws, manifest)),
+    manifest,
+    avoid,
+  );
   const plan = planRestore(manifest, backup, nodeUserData, observed);
   const { steps, recovery, ...shown } = plan;
-  return operationRequest({
+  return {
     type: 'EtcdRestore',
     id: `restore-${zone}`,
     question: `Restore etcd of ${plan.domain} from ${plan.backup}?`,
@@ -71,7 +74,7 @@ export async function prepareEtcdRestore(
       ...(avoid !== undefined && { avoid }),
     },
     done: restoredText,
-  });
+  };
 }
 
 /** Lists the services changed and unchanged since the backup. A damaged services record does not block a restore. */

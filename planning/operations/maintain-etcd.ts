@@ -1,4 +1,4 @@
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import {
   alarmLines,
   corruptionRemedy,
@@ -11,28 +11,32 @@ import {
   type EtcdMemberUsage,
   type EtcdUsage,
 } from '../../domain/etcd/upkeep.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import {
   etcdMaintenanceId,
   planEtcdMaintenance,
   type EtcdMaintenanceRequest,
 } from '../../domain/zone/operations/maintain-etcd.ts';
 import { queryEtcdUsage } from '../etcd/usage.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import { invalidKey } from '../input/short-input.ts';
+import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
 /** Plans defragmenting a zone's etcd, or clearing its alarms. @throws {ClientError} if that is not safe now */
-export async function prepareMaintainEtcd(
+export async function prepare(
   { context, temporal }: RequestDependencies,
-  name: string,
-  request: EtcdMaintenanceRequest,
+  { zone: name, task, force = false, corrupt = false }: ParsedShortInput<'MaintainEtcd'>,
+  { what }: PlanningOptions,
 ): Promise<OperationRequest<'MaintainEtcd'>> {
+  if (corrupt && task !== 'disarm') throw invalidKey(what, 'corrupt', corrupt, 'only with the task "disarm"');
+  const request = { task, force, corrupt };
   const manifest = await findActiveZone(name, context);
   await assertBordersSupportOperation(context, manifest, { type: 'MaintainEtcd' });
   const plan = planEtcdMaintenance(manifest, request);
-  const { zone, domain, hash, task } = plan;
+  const { zone, domain, hash } = plan;
   const usages = await queryEtcdUsage(await temporal(), zone);
   const { text, hasWork } = previewEtcdMaintenance(zone, request, usages);
   const nothingToDo =
@@ -40,7 +44,7 @@ export async function prepareMaintainEtcd(
       ? `the etcd of ${domain} has no alarms`
       : `no etcd member of ${domain} would shrink by ${WORTHWHILE.share * 100}% and ${formatDatabaseSize(WORTHWHILE.bytes)}; --force defragments them anyway`;
   const title = `${task === 'defrag' ? 'defragment' : 'clear the alarms of'} the etcd of ${domain}`;
-  return operationRequest({
+  return {
     type: 'MaintainEtcd',
     id: etcdMaintenanceId(zone, task),
     question: `${task === 'defrag' ? 'Defragment' : 'Clear the alarms of'} the etcd of ${domain}?`,
@@ -50,7 +54,7 @@ export async function prepareMaintainEtcd(
     input: { environment: manifest.environment, zone, bucket: context.store.bucket, ...request },
     ...(hasWork ? {} : { already: { zone, defragmented: [], cleared: [] } }),
     done: (result) => resultLines(result).join('\n') || nothingToDo,
-  });
+  };
 }
 
 /** Describes what the operation would do to each member. @throws {ClientError} if it would refuse */
@@ -99,7 +103,7 @@ function chooseMembers(
   const { cluster } = usage;
   if (hasAlarm(usage, 'CORRUPT') && !corrupt)
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `The ${cluster} etcd has a CORRUPT alarm: ${corruptionRemedy(zone, usage)}`,
     );
   if (task === 'disarm' && !hasAlarm(usage, 'NOSPACE')) return [];
@@ -108,7 +112,7 @@ function chooseMembers(
   const problem = whyNotDefragmentNow(considered);
   if (chosen.length === 0 || problem === undefined) return chosen;
   const hint = task === 'disarm' && !force ? '; --force skips members that are not responding' : '';
-  throw new ClientError(EXIT.refused, `Cannot defragment the ${cluster} etcd now: ${problem}`, {
+  throw new ClientError('refused', `Cannot defragment the ${cluster} etcd now: ${problem}`, {
     expectation: `all members to be healthy${hint}`,
   });
 }

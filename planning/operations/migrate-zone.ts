@@ -2,9 +2,10 @@ import { resolve } from 'node:path';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { borderTemporalEndpoint } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
@@ -23,22 +24,17 @@ import { listOperations } from '../runs/operations.ts';
 import { listSchedules, getScheduleDetails } from '../runs/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import { formatTable } from '../text/table.ts';
+import { describeImageTags } from '../zones/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { listZoneMachines, describeMachineStates } from '../zones/machines.ts';
 import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
-import { describeImageTags } from '../zones/releases.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertImageAndInstanceTypesAvailable } from './node-join.ts';
 import { machineDestructionLines } from './node-remove.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
-
-export interface MigrateOptions {
-  readonly image?: string;
-  readonly directorsDown?: true;
-}
 
 /** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
 interface Findings {
@@ -51,10 +47,9 @@ interface Findings {
  *
  * @throws {ClientError} if there is no such zone, or it is not clear which image its borders should get
  */
-export async function prepareMigrateZone(
+export async function prepare(
   sources: RequestDependencies,
-  name: string,
-  options: MigrateOptions,
+  { zone: name, ...options }: ParsedShortInput<'MigrateZone'>,
 ): Promise<OperationRequest<'MigrateZone'>> {
   const { context } = sources;
   const manifest = await findActiveZone(name, context);
@@ -70,7 +65,7 @@ export async function prepareMigrateZone(
     const wanted = {
       temporal: borderTemporalEndpoint(context),
       schedules: await oldSchedules(client, aws, { bucket: context.store.bucket, zone }),
-      directorsDown: options.directorsDown ?? (await areDirectorsDown(aws, manifest)),
+      directorsDown: options.directorsDown || (await areDirectorsDown(aws, manifest)),
     };
     const provide = () => uploadRecipeForExternalHosts(context, manifest.spec, image?.bake);
     const request = (imageId: string) =>
@@ -99,7 +94,7 @@ async function chooseImage(
   // Using the built-in recipe instead of a custom one would silently drop the customizations.
   if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot choose a new image for zone "${zone}": it does not use ${BUILTIN_RECIPE}`,
       {
         expectation: `--image with the folder of its recipe, an AMI that this zonewright release baked, or ${BUILTIN_RECIPE}`,
@@ -110,7 +105,7 @@ async function chooseImage(
   const release = isAmi ? await releaseOfImage(aws, image) : undefined;
   if (release !== undefined && isOlderRelease(release, ZONEWRIGHT_VERSION))
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot migrate to image "${image}": it was baked by the older zonewright ${release}`,
       {
         expectation: `an image baked by zonewright ${ZONEWRIGHT_VERSION}, or a recipe`,
@@ -147,7 +142,7 @@ function requestOf(
       ? [`${domain} needs no migration`]
       : [`${domain}, plan ${plan.hash.slice(0, 12)}`, ...changes];
   const schedules = [...wanted.schedules];
-  return operationRequest({
+  return {
     type: 'MigrateZone',
     id: `migrate-${zone}`,
     question: `Migrate ${domain}?`,
@@ -163,7 +158,7 @@ function requestOf(
         `${domain} is migrated; borders replaced: ${borders.join(', ') || 'none'}`,
         ...(wanted.directorsDown && borders.length > 0 ? [afterDirectorsReturn(zone)] : []),
       ].join('\n'),
-  });
+  };
 }
 
 const afterDirectorsReturn = (zone: string): string =>

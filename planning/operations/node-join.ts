@@ -1,32 +1,21 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
-import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import {
-  JOINING_ROLES,
-  planJoin,
-  type JoinPlan,
-  type JoinRequest,
-} from '../../domain/zone/operations/join.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
+import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
 import { chooseAvailabilityZones } from '../account/offers.ts';
 import { readPrices } from '../account/prices.ts';
 import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../account/quotas.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import { invalidKey } from '../input/short-input.ts';
+import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
-
-export interface JoinOptions {
-  readonly role: string;
-  readonly pool?: number;
-  /** Name of the new machine, e.g. `worker-3`. Its number determines its address. Default: the lowest free number. */
-  readonly machine?: string;
-  readonly count?: number;
-}
+import type { OperationRequest, OperationResult } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { recheckVersionSkew, assertVersionSkew } from '../zones/skew.ts';
 
 /**
  * Plans one independent join operation per new machine. Each machine gets the next free number and address.
@@ -34,16 +23,19 @@ export interface JoinOptions {
  * @throws {InvalidInput}
  * @throws {ClientError} if the zone does not exist
  */
-export async function prepareNodeJoins(
+export async function prepare(
   sources: RequestDependencies,
-  zone: string,
-  options: JoinOptions,
+  { zone, role, machine, pool }: ParsedShortInput<'NodeJoin'>,
+  { what, count = 1 }: PlanningOptions,
 ): Promise<OperationRequest<'NodeJoin'>[]> {
-  const request = joinOf(options);
+  if (count < 1) throw invalidKey(what, '--count', count, 'a whole number from 1');
+  if (machine !== undefined && count !== 1)
+    throw invalidKey(what, '--count', count, '1 when --machine is given');
+  const request = { role, machine, pool };
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
   await assertBordersSupportOperation(sources.context, manifest, { type: 'NodeJoin' });
-  const plans = plansOf(manifest, request, options.count ?? 1);
+  const plans = plansOf(manifest, request, count);
   await withAws(sources.context, async (aws) => {
     await assertImageAndInstanceTypesAvailable(aws, manifest, plans);
     await assertQuotaForJoins(aws, sources, manifest, plans);
@@ -53,6 +45,12 @@ export async function prepareNodeJoins(
     return requestOf(plan, costs, request, sources.context.store.bucket);
   });
 }
+
+export const recheck = (
+  { context }: RequestDependencies,
+  { zone }: InputOf<'NodeJoin'>,
+  plan: JoinPlan,
+): Promise<void> => recheckVersionSkew(context, zone, [plan]);
 
 /**
  * Checks that the image and instance types of new machines are available. They might have been retired since the zone
@@ -71,7 +69,7 @@ export async function assertImageAndInstanceTypesAvailable(
   const image = known ?? (await findZoneImage(aws, imageId, spec));
   if ('expected' in image)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected: image.expected }]);
-  await (await import('../zones/skew.ts')).assertVersionSkew(aws, manifest, plans, image.kubernetes);
+  await assertVersionSkew(aws, manifest, plans, image.kubernetes);
   const machines = plans.map(({ machine }) => ({ ...machine, path: `${machine.name}: instanceType` }));
   await chooseAvailabilityZones(aws, `zone "${zone}"`, image.architecture, machines);
 }
@@ -86,29 +84,6 @@ export async function assertQuotaForJoins(
   if (plans.length === 0) return [];
   const steps = plans.flatMap((plan) => plan.steps);
   return assertWithinQuotas(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, made));
-}
-
-/** Plans the join of a single machine. */
-export async function prepareNodeJoin(
-  sources: RequestDependencies,
-  zone: string,
-  options: Omit<JoinOptions, 'count'>,
-): Promise<OperationRequest<'NodeJoin'>> {
-  const [request] = await prepareNodeJoins(sources, zone, options);
-  if (request === undefined) throw new Error('Cannot plan the join of a machine');
-  return request;
-}
-
-function joinOf({ role, pool, machine, count = 1 }: JoinOptions): JoinRequest {
-  const known = JOINING_ROLES.find((one) => one === role);
-  const issues: InputIssue[] = [];
-  if (known === undefined)
-    issues.push({ path: '--role', value: role, expected: `one of ${JOINING_ROLES.join(', ')}` });
-  if (count < 1) issues.push({ path: '--count', value: count, expected: 'a whole number from 1' });
-  if (machine !== undefined && count !== 1)
-    issues.push({ path: '--count', value: count, expected: '1 when --machine is given' });
-  if (known === undefined || issues.length > 0) throw new InvalidInput('the options', issues);
-  return { role: known, machine, pool };
 }
 
 function plansOf(manifest: ZoneManifest, request: JoinRequest, count: number): JoinPlan[] {
@@ -127,7 +102,7 @@ function requestOf(
   bucket: string,
 ): OperationRequest<'NodeJoin'> {
   const { zone, environment, domain, machine, hash } = plan;
-  return operationRequest({
+  return {
     type: 'NodeJoin',
     id: `join-${zone}-${machine.name}`,
     question: `Join ${machine.name} to ${domain}?`,
@@ -136,7 +111,7 @@ function requestOf(
     hash,
     input: { zone, environment, bucket, role, machine: machine.name, pool },
     done: formatNodeJoinResult,
-  });
+  };
 }
 
 export function formatNodeJoinPlan(
@@ -144,7 +119,7 @@ export function formatNodeJoinPlan(
   costs: Costs,
 ): string {
   const { name, instanceType, availabilityZone, privateIp, podCidr } = machine;
-  const rows = steps.map(({ step, kind, summary }) => [step, kind, rewordForDisplay(summary)]);
+  const rows = steps.map(({ step, kind, summary }) => [step, kind, summary]);
   const pods = podCidr === undefined ? '' : `, pods ${podCidr}`;
   return [
     `${name} joins ${domain}: ${instanceType} in ${availabilityZone} at ${privateIp}${pods}, image ${imageId}, plan ${hash.slice(0, 12)}`,

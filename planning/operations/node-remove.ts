@@ -1,9 +1,11 @@
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/manifest.ts';
 import { planMachineRemoval, type RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { durationMs } from '../input/short-input.ts';
 import { findZone } from '../zones/find-zone.ts';
 import {
   findMachine,
@@ -12,33 +14,25 @@ import {
   type MachineState,
 } from '../zones/machines.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
 
-export interface NodeRemoveOptions {
-  /** Also delete pods that have no controller. */
-  readonly force?: boolean;
-  /** Allow removing the last machine of its role. */
-  readonly last?: boolean;
-  readonly drainDeadline?: number;
-}
-
 /** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
-export async function prepareNodeRemove(
+export async function prepare(
   sources: RequestDependencies,
-  zone: string,
-  name: string,
-  options: NodeRemoveOptions,
+  { zone, node: name, ...options }: ParsedShortInput<'NodeRemove'>,
+  { what }: PlanningOptions,
 ): Promise<OperationRequest<'NodeRemove'>> {
+  const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
   const { plan, state } = await planRemoval(sources, zone, name, options);
   // Only the zone's Temporal worker can list the node's pods.
   const { queryNodeLoad } = await import('../zones/inspect.ts');
   const load = plan.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), plan);
   const { environment, domain, machine, instanceId, force, last, hash } = plan;
-  return operationRequest({
+  return {
     type: 'NodeRemove',
     id: `remove-${plan.zone}-${machine}`,
     question: `Remove ${machine} from ${domain}?`,
@@ -54,17 +48,17 @@ export async function prepareNodeRemove(
       zone: plan.zone,
       bucket: sources.context.store.bucket,
       instanceId: instanceId === '' ? undefined : instanceId,
-      drainDeadlineMs: options.drainDeadline,
+      drainDeadlineMs,
     },
     done: formatNodeRemovalResult,
-  });
+  };
 }
 
 async function planRemoval(
   { context }: RequestDependencies,
   zone: string,
   name: string,
-  { force = false, last = false }: NodeRemoveOptions,
+  { force = false, last = false }: Pick<ParsedShortInput<'NodeRemove'>, 'force' | 'last'>,
 ): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
   const manifest = await findZone(zone, context);
   await assertBordersSupportOperation(context, manifest, { type: 'NodeRemove' });
@@ -72,7 +66,7 @@ async function planRemoval(
   const ofRole = listZoneMachines(manifest).filter((other) => other.role === role);
   if (ofRole.length === 1 && !last) {
     const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
-    throw new ClientError(EXIT.refused, message, { expectation: '--last to confirm' });
+    throw new ClientError('refused', message, { expectation: '--last to confirm' });
   }
   const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   const plan = planMachineRemoval(zoneOverview(manifest), parts, { machine, instanceId, force, last });

@@ -1,43 +1,38 @@
 import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
+import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
+import type { PlannerResult } from '../../domain/planners.ts';
 import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readPrices } from '../account/prices.ts';
+import { durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { queryNodeLoad } from '../zones/inspect.ts';
 import { findMachine, describeMachineStates } from '../zones/machines.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { recheckVersionSkew } from '../zones/skew.ts';
 import {
   formatNodeJoinResult,
   formatNodeJoinPlan,
   assertImageAndInstanceTypesAvailable,
   assertQuotaForJoins,
 } from './node-join.ts';
-import {
-  formatNodeRemovalPlan,
-  machineDestructionLines,
-  formatNodeRemovalResult,
-  type NodeRemoveOptions,
-} from './node-remove.ts';
+import { formatNodeRemovalPlan, machineDestructionLines, formatNodeRemovalResult } from './node-remove.ts';
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
-
-export interface NodeReplaceOptions extends Omit<NodeRemoveOptions, 'last'> {
-  readonly pool?: number;
-}
+import type { OperationRequest } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
 /**
  * Plans the replacement of a machine: a join and a removal in one operation.
  *
  * @throws {ClientError} if the machine does not exist, or the join or the removal would be refused
  */
-export async function prepareNodeReplace(
+export async function prepare(
   sources: RequestDependencies,
-  zone: string,
-  name: string,
-  { pool, force = false, drainDeadline }: NodeReplaceOptions,
+  { zone, node: name, pool, force = false, ...input }: ParsedShortInput<'NodeReplace'>,
+  { what }: PlanningOptions,
 ): Promise<OperationRequest<'NodeReplace'>> {
+  const drainDeadlineMs = durationMs(input, 'drainDeadline', what);
   const { context } = sources;
   const [manifest, prices] = [await findActiveZone(zone, context), await readPrices(context.prices)];
   const found = findMachine(manifest, name);
@@ -58,7 +53,7 @@ export async function prepareNodeReplace(
     formatNodeRemovalPlan(remove, { state }, load),
   ];
   const how = inSlot ? sameAddressReplacementText(remove, inSlot) : 'as a new member of etcd';
-  return operationRequest({
+  return {
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
     question: inSlot
@@ -80,12 +75,18 @@ export async function prepareNodeReplace(
       force,
       joining: join.machine.name,
       pool,
-      drainDeadlineMs: drainDeadline,
+      drainDeadlineMs,
       ...((state !== 'running' || load?.ready === false) && { urgent: true }),
     },
     done: ({ joined, removed }) =>
       inSlot
         ? `${machine} is replaced: ${joined.instanceId} at ${joined.privateIp}, previously ${removed.instanceId || 'none'}`
         : [formatNodeJoinResult(joined), formatNodeRemovalResult(removed)].join('\n'),
-  });
+  };
 }
+
+export const recheck = (
+  { context }: RequestDependencies,
+  { zone }: InputOf<'NodeReplace'>,
+  { join }: PlannerResult<'NodeReplace'>,
+): Promise<void> => recheckVersionSkew(context, zone, [join]);

@@ -1,4 +1,5 @@
 import { withAws } from '../../connections/aws.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { areDnsRecordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
 import {
   oldRecordsTtlSeconds,
@@ -7,10 +8,10 @@ import {
   planPromotion,
   type PromotePlan,
 } from '../../domain/zone/operations/promote.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import { formatTable } from '../text/table.ts';
 import { readEnvironmentRecord, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /**
@@ -18,10 +19,9 @@ import type { RequestDependencies } from '../sources.ts';
  *
  * @throws {ClientError} if the zone does not exist or is not active
  */
-export async function preparePromoteZone(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  { withdraw = false, share }: { readonly withdraw?: boolean; readonly share?: number },
+  { zone: name, withdraw = false, share }: ParsedShortInput<'PromoteZone'>,
 ): Promise<OperationRequest<'PromoteZone'>> {
   const { bucket } = context.store;
   const { names = [] } = context.environment;
@@ -37,7 +37,7 @@ export async function preparePromoteZone(
   const { zone, environment, from, to, hash } = plan;
   const isDone = areDnsRecordsUnchanged(plan) && record?.promoted === to && record?.promotion === undefined;
   const already = { zone, ...(from === undefined ? {} : { from }), ...(to === undefined ? {} : { to }) };
-  return operationRequest({
+  return {
     type: 'PromoteZone',
     id: `promote-${zone}`,
     question: withdraw
@@ -50,7 +50,7 @@ export async function preparePromoteZone(
     input: { environment, zone, bucket, names, withdraw, ...(share === undefined ? {} : { share }) },
     ...(isDone ? { already } : {}),
     done: (result) => promotedText(environment, result),
-  });
+  };
 }
 
 function planText(plan: PromotePlan): string {

@@ -1,9 +1,10 @@
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /**
@@ -11,21 +12,20 @@ import type { RequestDependencies } from '../sources.ts';
  *
  * @throws {ClientError} if the zone or backup does not exist, or the backup has no snapshot
  */
-export async function prepareProveBackup(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  wanted: string,
+  { zone: name, backup: wanted }: ParsedShortInput<'ProveBackup'>,
 ): Promise<OperationRequest<'ProveBackup'>> {
   const { zone, environment, domain } = await findActiveZone(name, context);
   const isFit = ({ snapshot }: Backup): boolean => snapshot !== undefined;
   const backups = await listZoneBackups(context, zone);
   const { backup, snapshot, state } = chooseBackup(backups, wanted, zone, { isFit, what: 'backup' });
   if (snapshot === undefined) {
-    throw new ClientError(EXIT.refused, `Cannot prove backup "${backup}": it is ${state}`, {
+    throw new ClientError('refused', `Cannot prove backup "${backup}": it is ${state}`, {
       expectation: 'a backup that has a snapshot',
     });
   }
-  return operationRequest({
+  return {
     type: 'ProveBackup',
     id: `prove-${zone}-${backup}`,
     question: `Prove backup ${backup} of ${domain}?`,
@@ -34,7 +34,7 @@ export async function prepareProveBackup(
     hash: backup,
     input: { environment, zone, bucket: context.store.bucket, backup },
     done: provenText,
-  });
+  };
 }
 
 const provenText = ({ backup, verdict, checks }: OperationResult<'ProveBackup'>): string =>

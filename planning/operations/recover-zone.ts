@@ -1,6 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { ACTIVE_AT_ONCE_NOTE, OTHER_ZONE_NOTES } from '../../domain/objects/summary.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { planRecovery, type RecoveryOutline } from '../../domain/recovery/plan.ts';
 import {
   recoveredContentLines,
@@ -18,26 +19,27 @@ import type { Tags } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
 import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
+import { requireDocument } from '../input/short-input.ts';
+import { describeImageTags } from '../zones/ec2-readers.ts';
 import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
-import { describeImageTags } from '../zones/releases.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
-import { documentName, type UserDocument } from '../input/yaml-file.ts';
+import { documentName } from '../input/yaml-file.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
 /**
  * Plans the creation of a zone from a zone file and a backup.
  *
- * @param from `zone03`, or `zone03/<backup>`
  * @throws {ClientError} or {ZonewrightError} if the new zone could not be built from that backup
  */
-export async function prepareRecoverZone(
+export async function prepare(
   sources: RequestDependencies,
-  file: UserDocument,
-  from: string,
+  { fromBackup: from, ...input }: ParsedShortInput<'RecoverZone'>,
+  { what }: PlanningOptions,
 ): Promise<OperationRequest<'RecoverZone'>> {
+  const file = requireDocument(input, 'spec', what);
   const { context } = sources;
   const wanted = parseBackupReference(from);
   const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
@@ -67,7 +69,7 @@ function parseBackupReference(from: string): { readonly zone: string; readonly b
   const [zone = '', backup = LATEST_BACKUP_ALIAS, ...rest] = from.split('/');
   const problem = zoneNameSchema.safeParse(zone).error?.issues[0]?.message;
   if (problem === undefined && backup !== '' && rest.length === 0) return { zone, backup };
-  throw new ClientError(EXIT.usage, `Cannot use --from-backup "${from}"`, {
+  throw new ClientError('usage', `Cannot use --from-backup "${from}"`, {
     expectation: problem ?? `"${zone}" for its newest proven backup, or "${zone}/<backup>"`,
   });
 }
@@ -93,7 +95,7 @@ function requestOf(
   const { outline } = planRecovery(source, { spec, facts, image }, nodeUserData);
   const { zone, domain, sourceZone, backup, hash } = outline;
   const approval = creation.needs === undefined ? [`${backup} → ${domain}, plan ${hash.slice(0, 12)}`] : [];
-  return operationRequest({
+  return {
     type: 'RecoverZone',
     id: `recover-${zone}`,
     question: `Create zone ${domain} from ${backup}?`,
@@ -104,7 +106,7 @@ function requestOf(
       creation: creation.document,
       namesPointingAtZone: names,
     },
-    ...(creation.picture && { picture: creation.picture }),
+    ...(creation.drawing && { drawing: creation.drawing }),
     hash,
     input: {
       environment: creation.input.environment,
@@ -117,7 +119,7 @@ function requestOf(
     },
     provide: async () => creation.provide?.(),
     done: recoveredText,
-  });
+  };
 }
 
 function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState, spec: ZoneSpec): string[] {

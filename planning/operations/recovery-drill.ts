@@ -1,8 +1,9 @@
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { HOURS_PER_MONTH, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { DAY, formatDuration, MINUTE } from '../../domain/durations.ts';
 import { ISOLATION_NOTES } from '../../domain/objects/summary.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { planDrill, type DrillOutline } from '../../domain/recovery/drill.ts';
 import {
   recoveredContentLines,
@@ -24,14 +25,15 @@ import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
 import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
 import { readPrices } from '../account/prices.ts';
 import { assertWithinQuotas, formatQuotaUsage, quotaNeedsOf } from '../account/quotas.ts';
+import { durationMs } from '../input/short-input.ts';
+import { describeImageTags } from '../zones/ec2-readers.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { listZoneManifests } from '../zones/manifests.ts';
 import { checkZoneDomain } from '../zones/naming.ts';
-import { describeImageTags } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
-export interface DrillOptions {
+interface DrillOptions {
   /** A backup's name, a unique part of it, or `latest` (default). */
   readonly backup?: string | undefined;
   /** The name of the temporary zone. Default: a free one. */
@@ -42,13 +44,14 @@ export interface DrillOptions {
 }
 
 /** @throws {ClientError} or {ZonewrightError} if the temporary zone could not be built */
-export async function prepareRecoveryDrill(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  options: DrillOptions,
+  { zone: name, ...input }: ParsedShortInput<'RecoveryDrill'>,
+  { what, cadence }: PlanningOptions,
 ): Promise<OperationRequest<'RecoveryDrill'>> {
+  const options = { ...input, cadence, timeoutMs: durationMs(input, 'timeout', what) };
   assertValidOptions(options);
-  const { cadence, timeoutMs = DEFAULT_DRILL_TIMEOUT_MS } = options;
+  const { timeoutMs = DEFAULT_DRILL_TIMEOUT_MS } = options;
   const { bucket } = context.store;
   const into = allowedNumbers(options.into, zoneNumbersOfAccount(context.environment.zones));
   const { zone, environment } = await findZone(name, context);
@@ -73,7 +76,7 @@ export async function prepareRecoveryDrill(
   );
   const costs = monthlyCosts(creation.steps, creation.region, await readPrices(context.prices));
   const isolation = isolationLines(outline, costs, timeoutMs).join('\n');
-  return operationRequest({
+  return {
     type: 'RecoveryDrill',
     id: drillId(zone),
     question: `Build ${domain} from ${backup}, check it and destroy it?`,
@@ -89,12 +92,12 @@ export async function prepareRecoveryDrill(
     hash,
     input: { environment, zone, bucket, timeoutMs, ...(cadence ? { into } : { backup, into: [spec.zone] }) },
     done: drilledText,
-  });
+  };
 }
 
 function assertValidOptions({ backup = LATEST_BACKUP_ALIAS, timeoutMs, cadence }: DrillOptions): void {
   const refuse = (what: string, expectation: string): never => {
-    throw new ClientError(EXIT.usage, `Cannot ${what}`, { expectation });
+    throw new ClientError('usage', `Cannot ${what}`, { expectation });
   };
   if (timeoutMs !== undefined && (timeoutMs < MINUTE || timeoutMs > DAY))
     refuse(`use --timeout ${formatDuration(timeoutMs)}`, 'a duration from 1m to 1d');
@@ -114,7 +117,7 @@ function assertValidOptions({ backup = LATEST_BACKUP_ALIAS, timeoutMs, cadence }
 function allowedNumbers(into: string | undefined, hosted: readonly number[]): number[] {
   const allowed = hosted.filter((number) => into === undefined || zoneName(number) === into);
   if (allowed.length > 0) return allowed;
-  throw new ClientError(EXIT.usage, `Cannot use --into "${into}"`, {
+  throw new ClientError('usage', `Cannot use --into "${into}"`, {
     expectation:
       zoneNameSchema.safeParse(into).error?.issues[0]?.message ??
       `a zone that "environment.zones" assigns to this account: ${hosted.map(zoneName).join(', ')}`,

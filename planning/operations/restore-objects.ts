@@ -1,9 +1,9 @@
 import { WorkflowFailedError, type Client } from '@temporalio/client';
 import type { z } from 'zod';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { trySign } from '../../connections/proofs.ts';
 import { startSubject } from '../../domain/approvals/proof.ts';
-import { HOUR } from '../../domain/durations.ts';
+import { HOUR, formatDuration } from '../../domain/durations.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -15,32 +15,24 @@ import {
   OTHER_ZONE_NOTES,
   type RestoreObjectsResult,
 } from '../../domain/objects/summary.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { chooseBackup, listZoneBackups } from '../etcd/backups.ts';
-import { formatDuration } from '../../clients/terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
-
-export interface RestoreObjectsOptions {
-  readonly namespace?: string | undefined;
-  readonly allNamespaces?: boolean | undefined;
-  readonly fromZone?: string | undefined;
-}
 
 type Request = z.output<typeof objectRestoreRequest>;
 
 /** Plans a restore of objects. Only the zone's border can compare them, so this takes a workflow and some time. */
-export async function prepareRestoreObjects(
+export async function prepare(
   sources: RequestDependencies,
-  name: string,
-  wanted: string,
-  options: RestoreObjectsOptions,
+  { zone: name, backup: wanted, ...options }: ParsedShortInput<'RestoreObjects'>,
 ): Promise<OperationRequest<'RestoreObjects'>> {
-  const scope = scopeOf(options);
+  const scope = scopeOf({ ...options, allNamespaces: options.allNamespaces || undefined });
   const { context } = sources;
   const manifest = await findActiveZone(name, context);
   await assertBordersSupportOperation(context, manifest, { type: 'RestoreObjects' });
@@ -57,7 +49,7 @@ export async function prepareRestoreObjects(
   const { created, overwritten, unchanged, unreadable } = plan;
   const names = { zone, sourceZone, backup, ...scope };
   const counts = { created: 0, overwritten: 0, unchanged: unchanged.count, skipped: skippedCount(plan) };
-  return operationRequest({
+  return {
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
     question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${manifest.domain}?`,
@@ -71,14 +63,17 @@ export async function prepareRestoreObjects(
         ? { ...names, ...counts, failed: { count: 0, first: [] } }
         : undefined,
     done: restoredText,
-  });
+  };
 }
 
-function scopeOf({ namespace, allNamespaces = false }: RestoreObjectsOptions): {
+function scopeOf({
+  namespace,
+  allNamespaces = false,
+}: Omit<ParsedShortInput<'RestoreObjects'>, 'zone' | 'backup'>): {
   readonly namespace?: string;
 } {
   if ((namespace === undefined) !== allNamespaces)
-    throw new ClientError(EXIT.usage, 'Cannot tell which objects to restore', {
+    throw new ClientError('usage', 'Cannot tell which objects to restore', {
       expectation: 'either --namespace or --all-namespaces',
     });
   return namespace === undefined ? {} : { namespace: parse(namespaceNameSchema, namespace, '--namespace') };
@@ -89,7 +84,7 @@ export async function queryObjectRestorePlan(client: Client, request: Request): 
   const { zone } = request;
   if ((await queryClusterResources(client, zone)) === undefined)
     throw new ClientError(
-      EXIT.failed,
+      'failed',
       `Cannot restore objects into zone "${zone}": its Temporal worker or its API server is not responding`,
     );
   const type = 'PlanObjectRestore';
@@ -99,7 +94,7 @@ export async function queryObjectRestorePlan(client: Client, request: Request): 
   const handle = await startQueryWorkflow(client, type, request, 6 * HOUR, prove);
   const outcome = await (handle.result() as Promise<ObjectRestorePlan>).catch((error: unknown) => {
     if (!(error instanceof WorkflowFailedError)) throw error;
-    return new ClientError(EXIT.refused, reasonOf(error.cause));
+    return new ClientError('refused', reasonOf(error.cause));
   });
   await deleteQueryWorkflow(client, handle.workflowId);
   if (outcome instanceof ClientError) throw outcome;

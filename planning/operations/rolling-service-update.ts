@@ -1,19 +1,19 @@
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
-import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { parse } from '../../domain/input/parse.ts';
+import { defined, documentOf, invalidKey, refuseTogether } from '../input/short-input.ts';
 import { requireService, readZoneState } from '../services/zone-state.ts';
 import { readServices, withContainerImages } from '../services/read-services.ts';
 import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
-import type { RollFlags } from '../services/roll-options.ts';
+import type { OperationRequest } from '../request.ts';
+import { type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import { prepareServiceChange } from '../services/service-change.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 
-export interface RollingUpdateOptions extends RollFlags {
+interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the running spec. */
   readonly file?: UserDocument;
   /** New container images, each written as `<image>` or `<container>=<image>`. */
@@ -22,19 +22,50 @@ export interface RollingUpdateOptions extends RollFlags {
 
 type Request = Promise<OperationRequest<'RollingServiceUpdate'>>;
 
+/** `service roll`, `service restart`, `service scale` or `service rollback`. */
+export async function prepare(
+  sources: RequestDependencies,
+  input: ParsedShortInput<'RollingServiceUpdate'>,
+  { what }: PlanningOptions,
+): Promise<OperationRequest<'RollingServiceUpdate'>> {
+  const { zone, service, restart, instances, rollback, to, queue, supersede } = input;
+  for (const change of ['image', 'file', 'services'] as const)
+    refuseTogether(input, [change, 'restart', 'instances', 'rollback'], what);
+  if (to !== undefined && !rollback) throw invalidKey(what, 'to', to, 'only together with "rollback": true');
+  const flags = { ...rollFlagsOf(input, what), ...defined({ queue, supersede }) };
+  if (restart) return prepareServiceRestart(sources, zone, service, flags);
+  if (instances !== undefined) return prepareServiceScale(sources, zone, service, instances, flags);
+  if (rollback) return prepareServiceRollback(sources, zone, service, { ...flags, ...defined({ to }) });
+  const file = documentOf(input, 'services', what);
+  const image = typeof input.image === 'string' ? [input.image] : input.image;
+  if (file === undefined && image === undefined)
+    throw invalidKey(
+      what,
+      'image',
+      image,
+      'the new image, or one of "services", "restart", "instances" and "rollback"',
+    );
+  return prepareRollingUpdate(sources, zone, service, { ...flags, ...defined({ file, image }) });
+}
+
 /**
  * Plans a rolling update of one service.
  *
- * @throws {ClientError} if the zone has no such service, or neither an image nor a file is given
+ * @throws {ClientError} if the zone has no such service
  */
-export async function prepareRollingUpdate(
+async function prepareRollingUpdate(
   sources: RequestDependencies,
   name: string,
   service: string,
   flags: RollingUpdateOptions,
 ): Request {
   // Validate the file first, so that its errors are reported even if AWS is unreachable.
-  const file = await servicesOfFile(service, flags);
+  const file =
+    flags.file === undefined
+      ? undefined
+      : {
+          [service]: requireService(await readServices(flags.file), service, `"${documentName(flags.file)}"`),
+        };
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const recorded = requireService(zoneState.recorded, service, zoneState.zone);
   assertNoUrlCredentialsInServices(
@@ -49,7 +80,7 @@ export async function prepareRollingUpdate(
 }
 
 /** Plans replacing all instances without changing the spec. @throws {ClientError} if the zone has no such service */
-export async function prepareServiceRestart(
+async function prepareServiceRestart(
   sources: RequestDependencies,
   name: string,
   service: string,
@@ -60,24 +91,18 @@ export async function prepareServiceRestart(
   return prepareServiceChange(sources, zoneState, { service, spec, restart: true }, flags);
 }
 
-/**
- * Plans a change of the number of instances.
- *
- * @param count `all` or a number, as typed by the user
- * @throws {InvalidInput} if `count` is neither
- */
-export async function prepareServiceScale(
+async function prepareServiceScale(
   sources: RequestDependencies,
   name: string,
   service: string,
-  count: string,
+  count: number | 'all',
   flags: RollFlags,
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const { spec } = requireService(zoneState.recorded, service, zoneState.zone);
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
-    { num_instances: /^\d+$/.test(count) ? Number(count) : count },
+    { num_instances: count },
     'the number of instances',
   );
   // `min_available` cannot exceed the number of instances.
@@ -93,7 +118,7 @@ export async function prepareServiceScale(
 }
 
 /** Plans a rollback of a service to an earlier revision. @throws {ClientError} if the revision does not exist */
-export async function prepareServiceRollback(
+async function prepareServiceRollback(
   sources: RequestDependencies,
   name: string,
   service: string,
@@ -104,20 +129,5 @@ export async function prepareServiceRollback(
   const { spec } = selectRollbackRevision(revisions, zoneState, service, to);
   const request = await prepareServiceChange(sources, zoneState, { service, spec }, flags);
   // A queued rollback must not pass the rolls that it is meant to follow.
-  return request.input.queued
-    ? request
-    : operationRequest({ ...request, input: { ...request.input, urgent: true } });
-}
-
-/** Reads the service from `--file`. Returns undefined if only `--image` is given. */
-async function servicesOfFile(
-  service: string,
-  { file, image }: RollingUpdateOptions,
-): Promise<ServicesSpec | undefined> {
-  if (file !== undefined)
-    return { [service]: requireService(await readServices(file), service, `"${documentName(file)}"`) };
-  if (image !== undefined) return undefined;
-  throw new ClientError(EXIT.usage, `Cannot roll "${service}": no image or file is specified`, {
-    expectation: '--image or --file; use "service restart" to replace instances without a change',
-  });
+  return request.input.queued ? request : { ...request, input: { ...request.input, urgent: true } };
 }

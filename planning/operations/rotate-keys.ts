@@ -1,38 +1,23 @@
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { resumeCommandLine } from '../../domain/pki/rotation.ts';
 import { phasesOf, type RotationPhase, type RotationTarget } from '../../domain/pki/rotation-names.ts';
-import {
-  planRotation,
-  rotationWorkflowId,
-  type RotationPlan,
-  type RotationRequest,
-} from '../../domain/rotate-keys.ts';
+import { planRotation, rotationWorkflowId, type RotationPlan } from '../../domain/rotate-keys.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
+import { describeImageTags } from '../zones/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import {
-  assertBordersSupportOperation,
-  describeImageTags,
-  findMachineReleaseVersions,
-} from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
-
-export interface RotateOptions {
-  readonly targets?: RotationRequest['targets'] | undefined;
-  readonly resume?: boolean | undefined;
-  readonly until?: RotationPhase | undefined;
-  readonly restartPods?: boolean | undefined;
-}
+import { assertBordersSupportOperation, findMachineReleaseVersions } from '../zones/releases.ts';
 
 /** Plans a rotation, or the rest of the one that is under way. */
-export async function prepareRotateKeys(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  { targets = [], resume = false, until, restartPods = true }: RotateOptions,
+  { zone: name, targets = [], resume = false, until, restartPods = true }: ParsedShortInput<'RotateKeys'>,
 ): Promise<OperationRequest<'RotateKeys'>> {
   if (resume === targets.length > 0)
-    throw new ClientError(EXIT.usage, `Cannot rotate the keys of zone "${name}"`, {
+    throw new ClientError('usage', `Cannot rotate the keys of zone "${name}"`, {
       expectation: 'either what to replace, such as "kubernetes-ca" or "all", or --resume',
     });
   const manifest = await findActiveZone(name, context);
@@ -46,7 +31,7 @@ export async function prepareRotateKeys(
   );
   await assertBordersSupportOperation(context, manifest, { type: 'RotateKeys' });
   const { zone, domain, hash } = plan;
-  return operationRequest({
+  return {
     type: 'RotateKeys',
     id: rotationWorkflowId(zone),
     question: `Rotate ${plan.targets.join(', ')} of ${domain}?`,
@@ -55,7 +40,7 @@ export async function prepareRotateKeys(
     hash,
     input: { environment: manifest.environment, zone, bucket: context.store.bucket, ...request },
     done: (result) => resultText(result, plan.services),
-  });
+  };
 }
 
 const PHASE_SUMMARIES: Readonly<Record<RotationPhase, string>> = {

@@ -1,6 +1,7 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
+import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import { withKubernetesDefaults, withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -8,18 +9,19 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { requireDocument } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { prepareZoneSpecForUpdate } from '../input/credentials-in-files.ts';
-import { documentName, type UserDocument } from '../input/yaml-file.ts';
+import { documentName } from '../input/yaml-file.ts';
+import { recheckVersionSkew } from '../zones/skew.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertImageAndInstanceTypesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { machineDestructionLines } from './node-remove.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
-import { drawPlan } from '../../clients/pictures/plan.ts';
+import type { OperationRequest } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { readPrices } from '../account/prices.ts';
 import {
@@ -31,7 +33,7 @@ import {
 import {
   prepareSettingsUpdate,
   type PreparedSettings,
-  type SettingsOptions,
+  assertControllersUnused,
 } from '../updates/update-settings.ts';
 import { settingsPlanLines } from '../updates/update-settings-text.ts';
 import { assertEtcdQuotaApplies } from '../updates/etcd-quota.ts';
@@ -42,19 +44,13 @@ import {
 } from '../updates/kubernetes-upgrade.ts';
 import { findMissingAutomation } from '../../domain/missing-automation.ts';
 
-export interface UpdateOptions extends SettingsOptions {
-  /** Also move to the image that the zone's recipe currently builds. */
-  readonly image?: boolean;
-  /** Like `image`, but bakes it again with the distribution's security updates. */
-  readonly securityUpdates?: boolean;
-}
-
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
-export async function prepareUpdateZone(
+export async function prepare(
   sources: RequestDependencies,
-  zoneFile: UserDocument,
-  { image = false, securityUpdates = false, ...options }: UpdateOptions = {},
+  { image = false, securityUpdates = false, zoneProxy, reapply, ...input }: ParsedShortInput<'UpdateZone'>,
+  { what }: PlanningOptions,
 ): Promise<OperationRequest<'UpdateZone'>> {
+  const zoneFile = requireDocument(input, 'spec', what);
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
@@ -74,7 +70,7 @@ export async function prepareUpdateZone(
     sources,
     manifest,
     { file, written: read.spec, spec: given },
-    { ...options, keepsImage },
+    { zoneProxy, reapply, keepsImage },
   );
   const { spec } = settings;
   const { missing, warnings } = await findMissingAutomation(sources.temporal, manifest);
@@ -128,6 +124,22 @@ export async function prepareUpdateZone(
     const plan = `${initial.plan}\nthe image is baked by ${bake.id}`;
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
+}
+
+/** etcd can grow, and the cluster can get volumes, while an update waits for its approval or the lock. */
+export async function recheck(
+  sources: RequestDependencies,
+  { zone, spec, imageId }: InputOf<'UpdateZone'>,
+  { moves }: UpdatePlan,
+): Promise<void> {
+  const [manifest, file] = [await findActiveZone(zone, sources.context), `the zone file of ${zone}`];
+  await assertControllersUnused(sources, manifest, { spec, file });
+  await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
+  await recheckVersionSkew(
+    sources.context,
+    zone,
+    moves.flatMap(({ join = [] }) => join),
+  );
 }
 
 /** A recipe yields another image for each Kubernetes version. */
@@ -196,7 +208,7 @@ function requestOf(
         ...settingsPlanLines(manifest, wanted, plan.settings),
       ]);
   const isDone = hasNoResourceChanges && isEqualJson(manifest.spec, wanted.spec);
-  return operationRequest({
+  return {
     type: 'UpdateZone',
     id: `update-${zone}`,
     question: `Change ${domain}?`,
@@ -211,7 +223,7 @@ function requestOf(
       ...moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),
       ...(consequences.lostData ?? []),
     ],
-    picture: () => drawPlan(wanted.spec, machineChangesInUpdate(plan, manifest)),
+    drawing: { spec: wanted.spec, machines: machineChangesInUpdate(plan, manifest) },
     document: { ...plan, ...consequences },
     hash,
     input: { environment, zone, bucket, ...wanted },
@@ -219,7 +231,7 @@ function requestOf(
     ...(isDone ? { already: { zone, joined: [], removed: [] } } : {}),
     done: ({ joined, removed }) =>
       `${domain} matches its file; joined: ${namesOf(joined)}; removed: ${namesOf(removed)}`,
-  });
+  };
 }
 
 const namesOf = (machines: readonly string[]): string => machines.join(', ') || 'none';

@@ -1,9 +1,10 @@
 import { withAws } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { UserObjects } from '../../domain/objects/summary.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/upgrade.ts';
 import {
   assertVolumesRecreatable,
@@ -15,6 +16,8 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { parseDurationOrZeroMs } from '../input/duration.ts';
+import { documentOf, durationMs } from '../input/short-input.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import { carryOverLines, deletedSchedulesText, readZoneAutomation } from '../zones/zone-schedules.ts';
 import { readZoneStateForManifest } from '../services/zone-state.ts';
@@ -26,25 +29,14 @@ import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { queryUserObjects } from '../zones/user-objects.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { zoneDeletionBatches, formatDeletionTable } from './destroy-zone.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
-import type { RequestDependencies } from '../sources.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
+import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import {
   tryListClusterResources,
   describeZoneDestructionImpact,
   zoneDestructionLines,
 } from '../zones/destruction-impact.ts';
 import { assertImageRestoresObjects, objectsText } from '../zones/upgrade-objects.ts';
-
-export interface UpgradeOptions {
-  /** Zone file of the new zone. Default: the old zone's spec. */
-  readonly file?: UserDocument;
-  /** AMI id that overrides the image in the spec. */
-  readonly image?: string;
-  /** How long to wait, in milliseconds, with the new zone serving before the old zone can be destroyed. */
-  readonly soak?: number;
-  readonly loseVolumes?: boolean;
-  readonly carryObjects?: boolean;
-}
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -54,11 +46,13 @@ const VOLUME_QUERY_ATTEMPTS = 3;
  *
  * @throws {InvalidInput} or {ZonewrightError} `Conflict` if the new zone cannot replace the old one
  */
-export async function prepareUpgradeZone(
+export async function prepare(
   sources: RequestDependencies,
-  name: string,
-  { file, image, soak = SOAK_MS, loseVolumes = false, carryObjects }: UpgradeOptions,
+  { zone: name, image, loseVolumes = false, carryObjects, ...input }: ParsedShortInput<'UpgradeZone'>,
+  { what }: PlanningOptions,
 ): Promise<OperationRequest<'UpgradeZone'>> {
+  const file = documentOf(input, 'spec', what);
+  const soak = durationMs(input, 'soak', what, parseDurationOrZeroMs) ?? SOAK_MS;
   const { context } = sources;
   const { bucket } = context.store;
   const manifest = await findActiveZone(name, context);
@@ -127,7 +121,7 @@ function requestOf(
   const deletions = zoneDeletionBatches(old.manifest);
   const carried = planCarryOver(old.manifest, old.automation, given.spec);
   const schedules = old.automation.schedules.map(({ id }) => id);
-  return operationRequest({
+  return {
     type: 'UpgradeZone',
     id: `upgrade-${zone}`,
     question: `Replace ${domain} with ${plan.domain}?`,
@@ -160,12 +154,12 @@ function requestOf(
       objects: old.objects ?? null,
       deletedSchedules: schedules,
     },
-    ...(creation.picture && { picture: creation.picture }),
+    ...(creation.drawing && { drawing: creation.drawing }),
     hash: plan.hash,
     input: { environment, zone, ...given, ...settings, names: [...settings.names] },
     provide: async () => creation.provide?.(),
     done: upgradedText,
-  });
+  };
 }
 
 /** The new zone's spec: from the file or copied from the old zone, with `--image` applied. */
@@ -175,12 +169,12 @@ async function wantedZone(
   { file, image }: { readonly file: UserDocument | undefined; readonly image: string | undefined },
 ): Promise<LoadedZoneSpec> {
   if (file === undefined && image === undefined)
-    throw new ClientError(EXIT.usage, `Cannot upgrade zone "${zone}": no image or file is specified`, {
+    throw new ClientError('usage', `Cannot upgrade zone "${zone}": no image or file is specified`, {
       expectation: '--file with the new zone, or --image to copy the old zone with another image',
     });
   if (file === undefined && spec.resources !== undefined)
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot copy zone "${zone}": it has "resources", whose manifests and charts can only be read from a zone file`,
       {
         expectation: '--file with the new zone',
@@ -188,7 +182,7 @@ async function wantedZone(
     );
   if (file === undefined && spec.network.cidr !== undefined)
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot copy zone "${zone}": two zones cannot both have the range ${spec.network.cidr}`,
       {
         expectation: '--file with the new zone and a different network.cidr',
@@ -210,7 +204,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
     return clusterResources;
   }
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot list the volumes of "${zone}": its Temporal worker is not responding or runs an older release`,
     {
       expectation: "a response from the zone's Temporal worker, or --lose-volumes",

@@ -1,12 +1,13 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
+import { formatTable } from '../text/table.ts';
 import { deletedSchedulesText, tryListScheduleIds } from '../zones/zone-schedules.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';
 import { readZoneManifest } from '../zones/manifests.ts';
-import { operationRequest, type OperationRequest } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /**
@@ -14,9 +15,9 @@ import type { RequestDependencies } from '../sources.ts';
  *
  * @throws {ZonewrightError} `Conflict` if the zone still has a manifest that tracks its resources
  */
-export async function prepareWipeZone(
+export async function prepare(
   sources: RequestDependencies,
-  zone: string,
+  { zone }: ParsedShortInput<'WipeZone'>,
 ): Promise<OperationRequest<'WipeZone'>> {
   if (!/^zone\d\d$/.test(zone))
     throw new InvalidInput('the name of the zone', [
@@ -36,7 +37,7 @@ export async function prepareWipeZone(
   const found = await queryWipePlan(await temporal(), lost);
   const schedules = await tryListScheduleIds(sources, zone);
   const isEmpty = found.count === 0 && !schedules?.length;
-  return operationRequest({
+  return {
     type: 'WipeZone',
     id: `wipe-${zone}`,
     question: `Remove the ${found.count} resources tagged with ${zone}?`,
@@ -50,7 +51,7 @@ export async function prepareWipeZone(
     input: { ...lost, bucket },
     ...(isEmpty ? { already: { zone, removed: 0 } } : {}),
     done: ({ removed }) => `${zone} is wiped: ${removed} removed, nothing is left in AWS`,
-  });
+  };
 }
 
 function planText({ count, shown }: WipePlan): string {

@@ -1,7 +1,7 @@
 /** Finds an operation by its workflow id, or by the id with a run suffix that tags, records and commands use. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { withDecodedActivities } from '../../connections/payloads/pending-activities.ts';
 import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
@@ -45,7 +45,7 @@ export async function describeWorkflow(
 /** Temporal has no workflow with this name, possibly because its retention period has passed. */
 export class UnknownOperation extends ClientError {
   constructor(name: string) {
-    super(EXIT.usage, `Cannot find operation "${name}"`, {
+    super('usage', `Cannot find operation "${name}"`, {
       expectation: 'an id that "zonewright op list --all" shows',
     });
   }

@@ -1,5 +1,5 @@
 import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import {
   pickCadence,
   storedSchedule,
@@ -70,7 +70,7 @@ export async function describeSchedule(client: Client, id: string): Promise<Sche
   const found = await describe(client, id);
   if (found && isOurs(found.memo)) return found;
   const known = (await listSchedules(client)).map((one) => one.id);
-  throw new ClientError(EXIT.usage, `Cannot find schedule "${id}"`, {
+  throw new ClientError('usage', `Cannot find schedule "${id}"`, {
     expectation:
       known.length > 0
         ? `one of ${known.join(', ')}`

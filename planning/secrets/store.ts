@@ -4,7 +4,7 @@ import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { loadKmsSdk, type AwsClients, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import {
   deleteObject,
   listObjects,
@@ -119,7 +119,7 @@ export async function encryptWithKms(
   } catch (cause) {
     if (!(cause instanceof NotFoundException)) throw cause;
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot encrypt a secret: the account has no KMS key "${SECRETS_KMS_KEY_ALIAS}" yet`,
       {
         cause,

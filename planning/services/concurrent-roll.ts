@@ -1,8 +1,6 @@
-/** Starts a roll of a service that is already being rolled: it queues behind the running roll, and may abort it. */
+/** Finds the running roll of a service, behind which another one queues. */
 import type { Client } from '@temporalio/client';
-import { ClientError, EXIT } from '../../connections/errors.ts';
-import { controlOperation } from '../../clients/operations/controls.ts';
-import type { OperationRequest } from '../request.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { findRunningOperation } from '../running-operation.ts';
 
 export interface RunningRoll {
@@ -32,7 +30,7 @@ export async function findRunningRoll(
   );
   if (first !== undefined && second !== undefined) {
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot queue another roll: "${first.workflowId}" and "${second.workflowId}" are both open`,
       {
         expectation: 'at most one open roll of the service; abort the queued one with "zonewright op abort"',
@@ -42,37 +40,3 @@ export async function findRunningRoll(
   if (first !== undefined) return { id: first.workflowId, operation: first.operation, next: other };
   return second === undefined ? undefined : { id: second.workflowId, operation: second.operation, next: id };
 }
-
-type Roll = OperationRequest<'RollingServiceUpdate'>;
-
-/**
- * Wraps a roll request so that starting it also aborts the running roll. The abort comes second, so that a crash in
- * between does not lose the new roll.
- */
-export const withAbortOfRunningRoll = (
-  request: Roll,
-  first: RunningRoll,
-  report: (line: string) => void,
-): Roll => ({
-  ...request,
-  start: async (client, starter, requestId) => {
-    if ('approvedPlan' in starter)
-      throw new ClientError(
-        EXIT.usage,
-        `Cannot supersede "${first.id}" with a roll that is not approved yet`,
-        {
-          expectation: '--queue with --ask, or --supersede without --ask',
-        },
-      );
-    const handle = await request.start(client, starter, requestId);
-    const abort = { actor: starter.actor, reason: `superseded by ${request.id}` };
-    try {
-      await controlOperation(client, first.operation, 'abort', abort);
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      // The first roll has ended or passed its commit point. The new roll still runs after it.
-      report(error.message);
-    }
-    return handle;
-  },
-});

@@ -8,7 +8,7 @@ import {
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import { requireService } from './zone-state.ts';
 
@@ -54,5 +54,5 @@ export function selectRollbackRevision(
           `there is no revision ${to}`,
           known.length === 0 ? 'a revision; none is stored' : `one of ${known.join(', ')}`,
         ];
-  throw new ClientError(EXIT.usage, `Cannot roll "${service}" back: ${wanted}`, { expectation });
+  throw new ClientError('usage', `Cannot roll "${service}" back: ${wanted}`, { expectation });
 }

@@ -1,5 +1,8 @@
 import { parse } from '../../domain/input/parse.ts';
+import type { ParsedShortInput } from '../../domain/operations.ts';
 import { rollOptionsSchema, type RollOptions } from '../../domain/services/plan/roll.ts';
+import { parseDurationOrZeroMs } from '../input/duration.ts';
+import { defined, durationMs } from '../input/short-input.ts';
 
 /** Rollout settings as given on the command line. Durations are in milliseconds. */
 export interface RollFlags {
@@ -28,3 +31,13 @@ export const parseRollFlags = ({ batch, soak, giveUp }: RollFlags): RollOptions 
   );
 
 const seconds = (ms: number): number => Math.max(1, Math.round(ms / 1_000));
+
+export const rollFlagsOf = (
+  input: Pick<ParsedShortInput<'ApplyServices'>, 'batch' | 'soak' | 'giveUp'>,
+  what: string,
+): RollFlags =>
+  defined({
+    batch: input.batch,
+    soak: durationMs(input, 'soak', what, parseDurationOrZeroMs),
+    giveUp: durationMs(input, 'giveUp', what),
+  });

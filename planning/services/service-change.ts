@@ -16,7 +16,7 @@ import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serviceSpecWarnings } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
-import { operationRequest, type OperationRequest, type OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult } from '../request.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedServiceChangeFields } from '../compat/json-fields.ts';
@@ -41,7 +41,7 @@ export async function prepareServiceChange(
   const plan = planServiceChangeOrThrow(buildChangeRequest(zoneState, desired, recorded[service]));
   assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const notes = serviceSpecWarnings(service, desired.spec);
-  const request = operationRequest({
+  const request: Request = {
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
@@ -54,7 +54,7 @@ export async function prepareServiceChange(
     hash: plan.hash,
     input: { environment, zone, bucket: context.store.bucket, ...desired },
     done: rolledText,
-  });
+  };
   return flags.queue || flags.supersede
     ? queueBehindRunningRoll(sources, zoneState, request, desired, flags)
     : request;
@@ -62,19 +62,19 @@ export async function prepareServiceChange(
 
 /** Queues the request behind the service's running roll. Returns it unchanged if no roll is running. */
 async function queueBehindRunningRoll(
-  { temporal, progress, workflowId }: RequestDependencies,
+  { temporal, workflowId }: RequestDependencies,
   { zone, recorded }: ZoneState,
   request: Request,
   desired: DesiredService,
   { supersede = false }: RollFlags,
 ): Promise<Request> {
-  const { findRunningRoll, withAbortOfRunningRoll } = await import('./concurrent-roll.ts');
+  const { findRunningRoll } = await import('./concurrent-roll.ts');
   const first = await findRunningRoll(await temporal(), request.id, workflowId);
   if (first === undefined) return request;
   const { service, spec } = desired;
   const hash = queuedChangeHash(zone, desired);
   const images = spec.containers.map(({ image }) => image).join(', ') || 'its unit';
-  const queued = operationRequest({
+  return {
     ...request,
     id: first.next,
     hash,
@@ -85,8 +85,8 @@ async function queueBehindRunningRoll(
       'the instances to start and stop are determined when this roll begins',
     ].join('\n'),
     document: { wish: desired, after: first.id, supersede, hash },
-  });
-  return supersede ? withAbortOfRunningRoll(queued, first, progress) : queued;
+    ...(supersede && { supersedes: first }),
+  };
 }
 
 const rolledText = ({ instances, stopped, cut }: OperationResult<'RollingServiceUpdate'>): string =>

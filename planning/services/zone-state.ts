@@ -1,7 +1,7 @@
 /** Reads a zone's state, such as its recorded services, from the zone store. Service plans are based on it. */
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { zoneStateOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
@@ -78,15 +78,14 @@ function pick(manifests: readonly ZoneManifest[], zone: string | undefined): Zon
   if (zone === undefined) {
     const [only, ...others] = active;
     if (only && others.length === 0) return only;
-    throw new ClientError(EXIT.usage, 'Cannot tell which zone is meant', {
+    throw new ClientError('usage', 'Cannot tell which zone is meant', {
       expectation: `--zone with ${known}`,
     });
   }
   const found = manifests.find((one) => one.zone === zone || one.domain === zone);
   if (found?.state === 'active') return found;
-  if (found)
-    throw new ClientError(EXIT.refused, `Cannot use services of zone "${zone}": it is ${found.state}`);
-  throw new ClientError(EXIT.usage, `Cannot find zone "${zone}"`, { expectation: known });
+  if (found) throw new ClientError('refused', `Cannot use services of zone "${zone}": it is ${found.state}`);
+  throw new ClientError('usage', `Cannot find zone "${zone}"`, { expectation: known });
 }
 
 /** Looks up a service by name. @throws {ClientError} if it is not in `known` */
@@ -95,7 +94,7 @@ export function requireService<T>(known: Readonly<Record<string, T>>, service: s
   if (found !== undefined) return found;
   const names = Object.keys(known);
   const nearest = nearestWord(service, names);
-  throw new ClientError(EXIT.usage, `Cannot find service "${service}" in ${where}`, {
+  throw new ClientError('usage', `Cannot find service "${service}" in ${where}`, {
     expectation:
       nearest !== undefined
         ? `did you mean "${nearest}"?`

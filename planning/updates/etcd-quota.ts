@@ -5,8 +5,8 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { imageWithoutEtcdQuotaProblem } from '../../domain/zone/state/releases.ts';
 import { withAws } from '../../connections/aws.ts';
-import { describeImageTags } from '../zones/releases.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { describeImageTags } from '../zones/ec2-readers.ts';
 
 /**
  * Checks the etcd quota of an updated zone file.

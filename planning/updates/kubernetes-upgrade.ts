@@ -22,8 +22,8 @@ import { machineKubernetesVersions } from '../../domain/zone/state/kubernetes-ve
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
-import { describeImageTags } from '../zones/releases.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { describeImageTags } from '../zones/ec2-readers.ts';
 
 /** Refuses a version before its programs are downloaded for the image. @throws {InvalidInput} */
 export function assertVersionCanChange(manifest: ZoneManifest, spec: ZoneSpec, file: string): void {

@@ -13,9 +13,9 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import type { PlannedMachineChange } from '../../domain/zone/operations/update-core.ts';
 import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/zone/operations/update.ts';
-import type { MachineChange } from '../../clients/pictures/plan.ts';
 import { formatQuotaUsage, type QuotaUsage } from '../account/quotas.ts';
-import { formatTable } from '../../clients/terminal/output.ts';
+import type { MachineChange } from '../request.ts';
+import { formatTable } from '../text/table.ts';
 import { UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
 

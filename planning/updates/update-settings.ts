@@ -115,10 +115,10 @@ function otherZoneProxyNotes(context: ZonewrightContext, { facts }: ZoneManifest
 }
 
 /** @throws {InvalidInput} if the update removes the `role` of a controller whose volumes or load balancers are in use */
-async function assertControllersUnused(
+export async function assertControllersUnused(
   sources: RequestDependencies,
   { zone, spec: before }: ZoneManifest,
-  { spec, file }: UpdatedZoneFile,
+  { spec, file }: Pick<UpdatedZoneFile, 'spec' | 'file'>,
 ): Promise<void> {
   const rolesOf = ({ resources = [] }: ZoneSpec): CloudRole[] => resources.flatMap(({ role }) => role ?? []);
   const removed = new Set(rolesOf(before).filter((role) => !rolesOf(spec).includes(role)));

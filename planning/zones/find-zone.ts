@@ -1,7 +1,7 @@
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { listManifestsToFindZone } from './manifests.ts';
 
 /**
@@ -17,7 +17,7 @@ export async function findZone(
   const found = manifests.find((one) => one.zone === zone || one.domain === zone);
   if (found !== undefined) return found;
   const known = manifests.filter(({ state }) => state !== 'destroyed').map((one) => one.zone);
-  throw new ClientError(EXIT.usage, `Cannot find zone "${zone}" in "${context.environment.domain}"`, {
+  throw new ClientError('usage', `Cannot find zone "${zone}" in "${context.environment.domain}"`, {
     expectation: known.length > 0 ? `one of ${known.join(', ')}` : 'a zone that exists; there is none yet',
   });
 }
@@ -26,9 +26,7 @@ export async function findZone(
 export async function findActiveZone(zone: string, context: ZonewrightContext): Promise<ZoneManifest> {
   const manifest = await findZone(zone, context);
   if (manifest.state === 'active') return manifest;
-  throw new ClientError(
-    EXIT.refused,
-    `Cannot operate on zone "${manifest.domain}": it is ${manifest.state}`,
-    { expectation: 'an active zone' },
-  );
+  throw new ClientError('refused', `Cannot operate on zone "${manifest.domain}": it is ${manifest.state}`, {
+    expectation: 'an active zone',
+  });
 }

@@ -19,7 +19,7 @@ import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { ZoneWithoutManifest, WipePlan } from '../../domain/zone/operations/wipe.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { noPollerError, TASK_PICKUP_MS, queuesWithWaitingTasks } from '../../connections/pollers.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -39,7 +39,7 @@ export async function queryWipePlan(client: Client, lost: ZoneWithoutManifest): 
   const found = await runQueryWorkflow<WipePlan>(client, 'LookAtLostZone', { ...lost }, 3 * MINUTE);
   if (found !== undefined) return found;
   throw new ClientError(
-    EXIT.failed,
+    'failed',
     `Cannot list the resources tagged with "${lost.zone}": no Temporal worker is responding`,
   );
 }
@@ -51,7 +51,7 @@ export async function queryAdoptionPlan(
 ): Promise<AdoptionPlan> {
   const found = await runQueryWorkflow<AdoptionPlan>(client, 'LookAtFoundZone', { ...wanted }, 3 * MINUTE);
   if (found !== undefined) return found;
-  throw new ClientError(EXIT.failed, `Cannot inspect "${wanted.zone}": no Temporal worker is responding`);
+  throw new ClientError('failed', `Cannot inspect "${wanted.zone}": no Temporal worker is responding`);
 }
 
 /** Reads service discovery and how much of it each router has applied. `undefined` if the zone does not respond. */
@@ -90,7 +90,7 @@ export async function queryClusterState(client: Client, zone: string): Promise<C
   const found = await runQueryWorkflow<ClusterState>(client, 'LookAtZone', { zone });
   if (found !== undefined) return found;
   throw new ClientError(
-    EXIT.failed,
+    'failed',
     "The zone's Temporal worker on its border is not responding, or runs an older release",
   );
 }

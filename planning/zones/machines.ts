@@ -1,7 +1,7 @@
 /** Lists a zone's machines from its manifest, and reads their state from EC2. */
 import type { Instance } from '@aws-sdk/client-ec2';
 import type { AwsClients } from '../../connections/aws.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { chunksOf, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import type { NodeState } from '../../domain/cluster.ts';
 import { isExternalHostId, EXTERNAL_HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
@@ -10,7 +10,7 @@ import { requireOutput } from '../../domain/plan.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { describeInstances } from '../account/instances.ts';
+import { describeInstances } from './ec2-readers.ts';
 
 export interface ZoneMachine {
   /** Machine name, e.g. `worker-2`. */
@@ -52,7 +52,7 @@ export function findMachine(manifest: ZoneManifest, name: string): ZoneMachine {
     [machine, instanceId, node, `${instanceId}.${machine}.zone.local`].includes(name),
   );
   if (found !== undefined) return found;
-  throw new ClientError(EXIT.usage, `Cannot find node "${name}" in zone "${manifest.zone}"`, {
+  throw new ClientError('usage', `Cannot find node "${name}" in zone "${manifest.zone}"`, {
     expectation: `one of ${machines.map(({ machine }) => machine).join(', ')}, or the id of its EC2 instance`,
   });
 }
@@ -114,7 +114,7 @@ export const withKubernetesNodeStatus = (
 /** Describes instances, keyed by id. Uses a filter, because `InstanceIds` fails if one instance no longer exists. */
 async function instances(ec2: AwsClients['ec2'], ids: readonly string[]): Promise<Map<string, Instance>> {
   const batches = chunksOf(ids, MAX_FILTER_VALUES).map((Values) =>
-    describeInstances(ec2, [{ Name: 'instance-id', Values }]),
+    describeInstances({ ec2 }, [{ Name: 'instance-id', Values }]),
   );
   const found = (await Promise.all(batches)).flat();
   return new Map(found.map((instance) => [instance.InstanceId ?? '', instance]));

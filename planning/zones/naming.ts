@@ -7,7 +7,7 @@ import {
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import {
   delegatedNameServers,
   closestDomainWithNameServers,
@@ -135,7 +135,7 @@ export async function listDelegations(context: ZonewrightContext, aws: Pick<AwsC
   const delegationSet = await delegationSetOf(aws, accountId);
   if (delegationSet === null) {
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot list the NS records: account ${accountId} has no delegation set yet`,
       {
         expectation: `a first zone, or "aws route53 create-reusable-delegation-set --caller-reference ${delegationSetCallerReference(accountId)}"`,

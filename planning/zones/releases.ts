@@ -1,8 +1,7 @@
-/** Reads which release each machine of a zone runs. Activities use activities/cloud/store/releases.ts. */
-import { loadEc2Sdk, withAws, type AwsClients } from '../../connections/aws.ts';
+/** Reads which release each machine of a zone runs. */
+import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
-import { collectPages } from '../../domain/pagination.ts';
 import {
   assertBordersCanRunOperation,
   type OperationOnMachine,
@@ -13,8 +12,8 @@ import {
   assertImagesNotOutdated,
   type MachineZonewrightVersion,
   type MachineVersionSources,
-  type Tags,
 } from '../../domain/zone/state/releases.ts';
+import { describeImageTags } from './ec2-readers.ts';
 
 /** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */
 export function findMachineReleaseVersions(
@@ -46,20 +45,4 @@ export async function assertZoneImageUsable(
   { zone, imageId }: ZoneManifest,
 ): Promise<void> {
   assertImagesNotOutdated(zone, await withAws(context, (aws) => describeImageTags(aws, [imageId])));
-}
-
-export async function describeImageTags(
-  aws: Pick<AwsClients, 'ec2'>,
-  ids: readonly string[],
-): Promise<Map<string, Tags>> {
-  // Use a filter, because `ImageIds` fails the whole request if one image has been deregistered.
-  const Filters = [{ Name: 'image-id', Values: [...ids] }];
-  const pages = loadEc2Sdk().paginateDescribeImages({ client: aws.ec2 }, { Filters });
-  const images = await collectPages(pages, (page) => page.Images);
-  return new Map(
-    images.map(({ ImageId = '', Tags = [] }) => [
-      ImageId,
-      Object.fromEntries(Tags.map(({ Key = '', Value = '' }) => [Key, Value])),
-    ]),
-  );
 }

@@ -1,11 +1,13 @@
 /** Checks the Kubernetes version skew between joining machines and existing ones. */
-import type { AwsClients } from '../../connections/aws.ts';
+import { type AwsClients, withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { versionSkewProblem } from '../../domain/zone/state/version-skew.ts';
 import { imageKubernetesVersions } from '../images/source-image.ts';
+import { findZone } from './find-zone.ts';
 
 /**
  * Checks that new machines respect Kubernetes' version skew policy. Each existing machine's version comes from its own
@@ -41,4 +43,14 @@ export async function assertVersionSkew(
   const expected = versionSkewProblem(first.machine.role, version, running);
   if (expected !== undefined)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected }]);
+}
+
+/** Repeats the check once the zone is locked, because an upgrade may have ended while the join waited. */
+export async function recheckVersionSkew(
+  context: ZonewrightContext,
+  zone: string,
+  plans: readonly JoinPlan[],
+): Promise<void> {
+  const manifest = await findZone(zone, context);
+  await withAws(context, (aws) => assertVersionSkew(aws, manifest, plans));
 }

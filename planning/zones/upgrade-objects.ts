@@ -1,7 +1,7 @@
 /** What the plan of `zone upgrade` checks and says about the Kubernetes objects that users created in the old zone. */
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import {
   ACTIVE_AT_ONCE_NOTE,
   objectListText,
@@ -24,7 +24,7 @@ export async function assertImageRestoresObjects(
   const release = 'id' in image ? zonewrightVersionOfImage(image.tags) : undefined;
   if (release === undefined || activitiesServedByBorder(release).includes('objects.restore')) return;
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot use --carry-objects with image ${imageId}: zonewright ${release} baked it, which cannot restore objects`,
     { expectation: 'a newer image, from "zonewright image bake builtin:zone"' },
   );

@@ -1,7 +1,7 @@
 /** Chooses and validates the index of a new zone. */
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
@@ -18,7 +18,7 @@ export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients,
   const free = hosted.find((index) => !taken.includes(zoneName(index)));
   if (free !== undefined) return free;
   throw new ClientError(
-    EXIT.refused,
+    'refused',
     `Cannot create a zone in "${context.environment.domain}": all ${hosted.length} zone numbers are in use`,
     { expectation: 'a free zone number; destroy one of the zones in "zonewright zone list" first' },
   );

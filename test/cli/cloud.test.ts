@@ -31,8 +31,8 @@ import {
   readOperationRecords,
   type OperationRecord,
 } from '../../clients/operations/records.ts';
-import { prepareCreateZone } from '../../planning/operations/create-zone.ts';
 import { zoneStoreIssues } from '../../planning/account/zone-store.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import { planPreparedZone } from '../../planning/zones/prepare.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
@@ -721,7 +721,9 @@ test('a zone is refused if its parent domain does not exist, and waits for deleg
   const unused = () => assert.fail('not needed');
   const planIn = async (served: string) => {
     const context = { ...loadContext(), dns: await startDnsServer(t, served) };
-    return prepareCreateZone({ context, temporal: unused, tool: unused, progress: unused }, file);
+    return planOperation({ context, temporal: unused, tool: unused, progress: unused }, 'CreateZone', {
+      file,
+    });
   };
   for (const served of ['elsewhere.example', 'test'])
     await assert.rejects(

@@ -99,8 +99,8 @@ suite('exit codes', () => {
 
   test('a client error keeps its own exit code, and an unexpected error exits with 1', () => {
     assert.equal(describeError(new InvalidInput('x', [])).exitCode, 2);
-    for (const code of Object.values(EXIT))
-      assert.equal(describeError(new ClientError(code, 'x')).exitCode, code);
+    for (const [kind, code] of Object.entries(EXIT))
+      assert.equal(describeError(new ClientError(kind, 'x')).exitCode, code);
     assert.equal(describeError(new TypeError('a fault of ours')).exitCode, 1);
   });
 

@@ -19,7 +19,7 @@ import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { quoteShellWord } from '../../clients/cli/shell/invocation.ts';
 import { debianImagePattern, findSourceImage } from '../../planning/images/source-image.ts';
-import { prepareCreateZone } from '../../planning/operations/create-zone.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { assertSpecMatchesContext } from '../../planning/zones/prepare.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
@@ -329,7 +329,7 @@ test('the project plans on AWS, from the newest official Debian release', { time
     tool: async () => program,
     progress: () => {},
   };
-  const { plan, needs } = await prepareCreateZone(sources, zoneFile);
+  const { plan, needs } = await planOperation(sources, 'CreateZone', { file: zoneFile });
   assert.match(plan, /^Zone zone01\.prod\.example\.com in us-east-1/);
   assert.match(plan, /Kubernetes 1\.36\.3/);
   assert.match(

@@ -9,9 +9,8 @@ import { stringify } from 'yaml';
 import { createActivities, createTemporalActivities } from '../../activities/index.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
 import { readNotificationReceivers } from '../../clients/notify/settings.ts';
-import { prepareDestroyZone } from '../../planning/operations/destroy-zone.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { prepareUpgradeZone } from '../../planning/operations/upgrade-zone.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
@@ -202,14 +201,17 @@ test('what commands set up is carried over to the new zone and deleted with the 
     temporal: { address: await startResettingServer(), namespace: 'default' },
   };
   const sources = { context, temporal: async () => temporal.client } as RequestDependencies;
-  const { plan } = await prepareUpgradeZone(sources, 'zone03', { image: cloud.front.sourceImageId });
+  const { plan } = await planOperation(sources, 'UpgradeZone', {
+    zone: 'zone03',
+    image: cloud.front.sourceImageId,
+  });
   assert.match(plan, /^Kubernetes objects left behind: all that users created .* too old to list them/m);
   assert.match(plan, /^Schedules: carried over from zone03: backup-zone\d\d \(.*Kolkata\), drift-zone\d\d /m);
   assert.match(plan, /^Retention: .*monthly 12;/m);
   assert.match(plan, /^Watch: carried over from zone03: .* 7 h 0 min .* at most 2 a day/m);
   const deletes = /^deletes schedules: backup-zone03, drift-zone03; its backups are kept$/m;
   assert.match(plan, deletes);
-  assert.match((await prepareDestroyZone(sources, 'zone03')).plan, deletes);
+  assert.match((await planOperation(sources, 'DestroyZone', { zone: 'zone03' })).plan, deletes);
 
   const createdAt = '2026-02-01T00:00:00.000Z';
   await zoneAndCli(t, 4, createdAt);

@@ -9,13 +9,14 @@ import { svgText, textWidth } from '../../clients/pictures/svg.ts';
 import { renderOperationMessage } from '../../clients/slack/blocks.ts';
 import { threadReplies } from '../../clients/slack/thread.ts';
 import { formatExplainOutput } from '../../clients/terminal/explanation.ts';
-import { formatTable, type Output } from '../../clients/terminal/output.ts';
+import type { Output } from '../../clients/terminal/output.ts';
 import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
 import { renderProgressFrame } from '../../clients/terminal/screen.ts';
 import { operationStatusMarkdown, type Explanation } from '../../domain/explain.ts';
 import { grepExpression } from '../../domain/logs/logs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { httpProxySchema } from '../../domain/zone/spec/fields.ts';
+import { formatTable } from '../../planning/text/table.ts';
 
 const AT = '2030-01-01T00:00:00.000Z';
 const FORGED = 'x\u001b[2J\u009b2J\r\u202e\ndecided: plan: approve (boss)';

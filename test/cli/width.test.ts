@@ -1,10 +1,10 @@
 /** On terminals of 60, 80 and 120 columns, lines fit, ids stay whole, and truncated text is marked. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { formatTable } from '../../clients/terminal/output.ts';
 import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
 import { renderProgressFrame } from '../../clients/terminal/screen.ts';
 import type { StepView } from '../../domain/explain.ts';
+import { formatTable } from '../../planning/text/table.ts';
 
 const AT = '2026-11-22T17:37:25';
 const HEADLINE =

@@ -68,22 +68,34 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['clients/cli/bad.ts', '../../workflows/index.ts', /types of workflows only/],
   ['clients/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
   ['clients/slack/bad.ts', '../cli/node-join.ts', /must not import cli\/ or slack/],
-  ['clients/requests/bad.ts', '../slack/text.ts', /must not import cli\/ or slack/],
+  ['clients/operations/bad.ts', '../slack/text.ts', /must not import cli\/ or slack/],
   ['clients/cli/bad.ts', '../slack/text.ts', /may only start the Slack bot/],
   ['connections/bad.ts', '../clients/cli/program.ts', /domain\/ only/],
   ['connections/bad.ts', '../sandbox/state.ts', /domain\/ only/],
   ['workers/bad.ts', '../clients/cli/program.ts', /must not import clients/],
-  ['workers/hand-written-inputs.ts', '../clients/cli/program.ts', /must not import a front end/],
+  ['planning/bad.ts', '../clients/terminal/output.ts', /must not import either/],
+  ['planning/bad.ts', '../workflows/index.ts', /types of workflows only/],
+  ['domain/bad.ts', '../planning/plan-operation.ts', /Imports point one way/],
+  ['workflows/bad.ts', '../planning/plan-operation.ts', /Imports point one way/],
+  ['activities/zone/bad.ts', '../../planning/plan-operation.ts', /only planning's EC2 readers/],
   ['workers/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
   ['sandbox/bad.ts', '../workers/main.ts', /emulates AWS/],
   ['toolchain/bad.ts', '../sandbox/processes.ts', /imports domain\/ only/],
   ['toolchain/bad.ts', '../clients/cli/program.ts', /imports domain\/ only/],
   ...['domain', 'machine', 'agents', 'activities', 'workflows', 'connections'].map(
     (folder) =>
-      [`${folder}/bad.ts`, '../toolchain/index.ts', /only clients, workers and the sandbox/] as const,
+      [
+        `${folder}/bad.ts`,
+        '../toolchain/index.ts',
+        /only clients, planning, workers and the sandbox/,
+      ] as const,
   ),
-  ['activities/zone/bad-queries.ts', '../../toolchain/index.ts', /only clients, workers and the sandbox/],
-  ['activities/cloud/bad.ts', '../../toolchain/index.ts', /only clients, workers and the sandbox/],
+  [
+    'activities/zone/bad-queries.ts',
+    '../../toolchain/index.ts',
+    /only clients, planning, workers and the sandbox/,
+  ],
+  ['activities/cloud/bad.ts', '../../toolchain/index.ts', /only clients, planning, workers and the sandbox/],
 ];
 
 const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [

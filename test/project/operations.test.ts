@@ -1,11 +1,17 @@
 /** Every operation needs a fault injection case, a recorded history for replay, and a documentation page. */
 import assert from 'node:assert/strict';
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { buildProgram } from '../../clients/cli/program.ts';
+import { CliCommand } from '../../clients/cli/shared/command.ts';
+import { operationCommands } from '../../clients/cli/shared/operation-command.ts';
+import { withStartOptions } from '../../clients/cli/shared/operation-options.ts';
 import { REFERENCE, referenceText } from '../../docs/operations/generate.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
+import { OPERATION_TRAITS } from '../../domain/operations/traits.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { loadOperationModule } from '../../planning/plan-operation.ts';
 import { PARENT_OPERATIONS } from '../operations/harness/parent-operations.ts';
 import { SCENARIO_TYPES } from '../operations/harness/scenarios.ts';
 import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
@@ -50,11 +56,38 @@ test('the operations reference is current (to update it: node docs/operations/ge
   assert.equal(readFileSync(REFERENCE, 'utf8'), await referenceText());
 });
 
-test('every operation has a request module with the same name', () => {
-  const lacking = types
-    .map((type) => type.replaceAll(/(?<=[a-z])[A-Z]/g, '-$&').toLowerCase())
-    .filter((name) => !existsSync(join(import.meta.dirname, `../../planning/operations/${name}.ts`)));
-  assert.deepEqual(lacking, [], 'write planning/operations/<name>.ts');
+test('every operation has a planning module with the same name', async () => {
+  for (const type of types) assert.equal(typeof (await loadOperationModule(type)).prepare, 'function', type);
+});
+
+test('the traits of operations are current (to update them: npm run docs), and name other operations', () => {
+  const traits = types.map((type) => {
+    const { approval, everyZone, includes, alsoDoneBy } = operations[type];
+    for (const other of [...(includes ?? []), ...(alsoDoneBy ?? [])]) assert.ok(other in operations, other);
+    return [type, { approval, everyZone, includes, alsoDoneBy }];
+  });
+  assert.deepEqual(OPERATION_TRAITS, JSON.parse(JSON.stringify(Object.fromEntries(traits))));
+});
+
+test("every argument and option of a command reaches its operation's short input", () => {
+  const common = withStartOptions(new CliCommand()).options.map((option) => option.attributeName());
+  const ofFrontEnds = [...common, 'json', 'context', 'svg', 'log', 'every', 'cron', 'timeZone', 'count'];
+  const lost = operationCommands(buildProgram())
+    .filter(({ name }) => !name.endsWith('-script'))
+    .flatMap((command) =>
+      [...command.arguments.map((one) => one.name()), ...command.options.map((one) => one.attributeName())]
+        .filter(
+          (key) =>
+            !ofFrontEnds.includes(key) &&
+            !command.types.some((type) => key in operations[type].shortInput.shape),
+        )
+        .map((key) => `${command.name} ${key}`),
+    );
+  // Their commands pass these on under another name.
+  assert.deepEqual(
+    lost.toSorted((a, b) => a.localeCompare(b)),
+    ['image bake recipe-folder', 'pki rotate keys', 'service rm service'],
+  );
 });
 
 test('every schedulable operation accepts a time limit', () => {

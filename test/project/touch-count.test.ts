@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { operations } from '../../domain/operations.ts';
-import { TOY_OPERATION, TOY_OPTION, type Edit } from './toy-changes.ts';
+import { TOY_OPERATION, TOY_OPTION, TOY_TEST, type Edit } from './toy-changes.ts';
 
 const root = join(import.meta.dirname, '../..');
 const copy = mkdtempSync(join(tmpdir(), 'zonewright-touch-'));
@@ -19,7 +19,9 @@ const LEFT_OUT = new Set(['node_modules', '.git'].map((name) => join(root, name)
 before(async () => {
   cpSync(root, copy, { recursive: true, filter: (path) => !LEFT_OUT.has(path) });
   symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
-  for (const edit of [...TOY_OPERATION, ...TOY_OPTION]) apply(edit);
+  for (const edit of [...TOY_OPERATION, ...TOY_OPTION, TOY_TEST]) apply(edit);
+  await run('schema/operation-traits.ts');
+  await run('schema/generate.ts');
   await run('docs/operations/generate.ts');
 });
 after(() => rmSync(copy, { recursive: true, force: true }));
@@ -57,9 +59,9 @@ async function commandsWith(option: string): Promise<string[]> {
   return (await run('--input-type=module', '-e', program)).split('\n').filter(Boolean).toSorted();
 }
 
-test('a new operation touches at most eleven files, and a new start option at most two', () => {
+test('a new operation touches at most seven files, and a new start option at most two', () => {
   const filesOf = (edits: readonly Edit[]) => new Set(edits.map(({ path }) => path)).size;
-  assert.ok(filesOf(TOY_OPERATION) <= 11);
+  assert.ok(filesOf(TOY_OPERATION) <= 7);
   assert.ok(filesOf(TOY_OPTION) <= 2);
 });
 

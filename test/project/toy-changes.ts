@@ -19,6 +19,7 @@ export const TOY_OPERATION: readonly Edit[] = [
     startedBy: ['person'],
     approval: false,
     onFailure: 'roll-back',
+    shortInput: z.strictObject({ zone: short.zone, greeting: short.text('What to say.') }),
     input: zoneOperationInput.extend({ greeting: z.string().min(1) }),
   },
 `,
@@ -40,18 +41,18 @@ export const greetZone = (raw: unknown): Promise<{ readonly message: string }> =
     text: "export { greetZone as GreetZone } from './zone/greet-zone.ts';\n",
   },
   {
-    path: 'clients/requests/greet-zone.ts',
-    text: `import { findActiveZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest } from './request.ts';
-import type { RequestDependencies } from './sources.ts';
+    path: 'planning/operations/greet-zone.ts',
+    text: `import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
 
-export async function prepareGreetZone(
+export async function prepare(
   { context }: RequestDependencies,
-  name: string,
-  greeting: string,
+  { zone: name, greeting }: ParsedShortInput<'GreetZone'>,
 ): Promise<OperationRequest<'GreetZone'>> {
   const { zone, environment, domain } = await findActiveZone(name, context);
-  return operationRequest({
+  return {
     type: 'GreetZone',
     id: \`greet-\${zone}\`,
     question: \`Greet \${domain}?\`,
@@ -60,26 +61,9 @@ export async function prepareGreetZone(
     hash: greeting,
     input: { zone, environment, bucket: context.store.bucket, greeting },
     done: ({ message }) => message,
-  });
+  };
 }
 `,
-  },
-  {
-    path: 'domain/operations/short-inputs.ts',
-    after: 'export const shortInputs = {\n',
-    text: "  GreetZone: z.strictObject({ zone, greeting: text('What to say.') }),\n",
-  },
-  {
-    path: 'planning/plan-operation.ts',
-    after: 'const PLANNERS: { readonly [T in OperationType]: Planner<T> } = {\n',
-    text: `  GreetZone: async (sources, { zone, greeting }) =>
-    (await import('./greet-zone.ts')).prepareGreetZone(sources, zone, greeting),
-`,
-  },
-  {
-    path: 'domain/approvals/scope.ts',
-    after: 'export const OPERATION_TRAITS: { readonly [T in OperationType]: Traits<T> } = {\n',
-    text: '  GreetZone: { approval: false },\n',
   },
   {
     path: 'clients/cli/zone/commands.ts',
@@ -89,8 +73,6 @@ export async function prepareGreetZone(
   setStartOperationAction(
     'GreetZone',
     zone.command('greet').argument('<zone>', 'zone name').argument('<greeting>').description('greet a zone'),
-    async (sources, name: string, greeting: string) =>
-      (await import('../../requests/greet-zone.ts')).prepareGreetZone(sources, name, greeting),
   );
 `,
   },
@@ -124,9 +106,12 @@ stateDiagram-v2
 When it fails, nothing is left.
 `,
   },
-  {
-    path: 'test/workflows/greet-zone.test.ts',
-    text: `import assert from 'node:assert/strict';
+];
+
+/** Shows that the toy operation runs. A real one is run by its row in the fault injection harness. */
+export const TOY_TEST: Edit = {
+  path: 'test/workflows/greet-zone.test.ts',
+  text: `import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ToyRuntime } from './toy-runtime.ts';
 
@@ -138,8 +123,7 @@ test('a zone is greeted', async (t) => {
   assert.deepEqual(await handle.result(), { message: 'hello, zone03' });
 });
 `,
-  },
-];
+};
 
 /** `--mood <text>` */
 export const TOY_OPTION: readonly Edit[] = [

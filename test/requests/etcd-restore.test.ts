@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CreateSubnetCommand, CreateVpcCommand, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { prepareEtcdRestore } from '../../planning/operations/etcd-restore.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
@@ -53,7 +53,7 @@ test('a partly proven backup can be restored by name, and the plan warns about i
       environment: { name: 'prod', domain: 'prod.example.com' },
     };
     const prepare = (wanted: string) =>
-      prepareEtcdRestore({ context } as RequestDependencies, 'zone03', wanted);
+      planOperation({ context } as RequestDependencies, 'EtcdRestore', { zone: 'zone03', backup: wanted });
     assert.match((await prepare('1a2b3c4d')).plan, /warning +not compared: nonce: NOSPACE on member 1/);
     const { plan: without } = await prepare('1a2b3c4d');
     assert.match(without, /^services .* reverted or removed: none$/m);

@@ -8,8 +8,8 @@ import { gzipSync } from 'node:zlib';
 import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { prepareCreateZoneFromSpec } from '../../planning/operations/create-zone.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { prepareUpdateZone } from '../../planning/operations/update-zone.ts';
 import { readAuditLog } from '../../clients/zones/audit-log.ts';
 import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
 import { auditLogPrefix, auditObjectSuffix, auditObjectTime } from '../../domain/store/audit-log.ts';
@@ -77,7 +77,7 @@ async function update(stored: ZoneSpec, wanted: ZoneSpec) {
   );
   const file = join(folder, 'zone.yaml');
   writeFileSync(file, JSON.stringify(wanted));
-  return prepareUpdateZone(sources, file);
+  return planOperation(sources, 'UpdateZone', { file });
 }
 
 const removedBy = ({ document }: { readonly document: object }): string[] =>

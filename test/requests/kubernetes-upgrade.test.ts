@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { prepareUpdateZone, type UpdateOptions } from '../../planning/operations/update-zone.ts';
+import type { UpdateOptions } from '../../planning/operations/update-zone.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import { withKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
@@ -81,7 +82,7 @@ function planUpdateTo(
   } as unknown as Client;
   const temporal = () => (uses ? Promise.resolve(client) : Promise.reject(new Error('connection refused')));
   const sources = { context, temporal, tool: {}, progress: () => {} } as unknown as RequestDependencies;
-  return prepareUpdateZone(sources, join(folder, 'zone.yaml'), options);
+  return planOperation(sources, 'UpdateZone', { file: join(folder, 'zone.yaml'), ...options });
 }
 
 test('a new version bakes the recipe, and the plan names every use of a removed API and the way back', async () => {

@@ -5,12 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import {
-  prepareServiceRestart,
-  prepareServiceRollback,
-  prepareRollingUpdate,
-  prepareServiceScale,
-} from '../../planning/operations/rolling-service-update.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
@@ -72,10 +67,22 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
   });
 
   for (const [name, prepare] of [
-    ['scaled', () => prepareServiceScale(sources, ZONE, 'web', '3', {})],
-    ['restarted', () => prepareServiceRestart(sources, ZONE, 'web', {})],
-    ['rolled back', () => prepareServiceRollback(sources, ZONE, 'web', {})],
-    ['given another image', () => prepareRollingUpdate(sources, ZONE, 'web', { image: ['web:2'] })],
+    [
+      'scaled',
+      () => planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', instances: 3 }),
+    ],
+    [
+      'restarted',
+      () => planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', restart: true }),
+    ],
+    [
+      'rolled back',
+      () => planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', rollback: true }),
+    ],
+    [
+      'given another image',
+      () => planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', image: ['web:2'] }),
+    ],
   ] as const)
     test(`can be ${name} and keeps the old value`, async () => {
       const { input } = await prepare();
@@ -92,11 +99,11 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
     const refused = (message: RegExp) => (error: unknown) =>
       error instanceof InvalidInput && message.test(error.message);
     await assert.rejects(
-      prepareRollingUpdate(sources, ZONE, 'web', { file }),
+      planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', file }),
       refused(/extra_san\[0\]: "My_Web"/),
     );
     await assert.rejects(
-      prepareServiceScale(sources, ZONE, 'web', 'many', {}),
+      planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', instances: 'many' }),
       refused(/num_instances: "many"/),
     );
   });

@@ -12,8 +12,7 @@ import { recoveryKeyQueries } from '../../activities/pki/recovery-key-queries.ts
 import { recoveryMutations } from '../../activities/recovery/recovery-mutations.ts';
 import { findZoneOfBackups, readZoneBackupRetention } from '../../planning/etcd/backups.ts';
 import { drillLines, readLatestDrills } from '../../clients/etcd/drills.ts';
-import { prepareRecoverZone } from '../../planning/operations/recover-zone.ts';
-import { prepareRecoveryDrill } from '../../planning/operations/recovery-drill.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
@@ -78,7 +77,7 @@ after(async () => {
 });
 
 test('plans a zone from a backup whose zone this bucket has never known, under the same name', async () => {
-  const request = await prepareRecoverZone(sources, file, 'zone03');
+  const request = await planOperation(sources, 'RecoverZone', { file, fromBackup: 'zone03' });
   assert.deepEqual([request.id, request.input.backup], ['recover-zone03', BACKUP]);
   assert.equal(await workerHash(request), request.hash);
   for (const line of [
@@ -91,7 +90,10 @@ test('plans a zone from a backup whose zone this bucket has never known, under t
     /"resources" of zone03 that this zone file lacks: policies/,
   ])
     assert.match(request.plan, line);
-  assert.equal((await prepareRecoverZone(sources, file, 'zone03/1a2b')).hash, request.hash);
+  assert.equal(
+    (await planOperation(sources, 'RecoverZone', { file, fromBackup: 'zone03/1a2b' })).hash,
+    request.hash,
+  );
 });
 
 test('finds a zone that has backups but no manifest', async () => {
@@ -101,7 +103,7 @@ test('finds a zone that has backups but no manifest', async () => {
 
 test('refuses a backup that is misspelled or does not exist', async () => {
   const refused = (from: string, error: object) =>
-    assert.rejects(prepareRecoverZone(sources, file, from), error);
+    assert.rejects(planOperation(sources, 'RecoverZone', { file, fromBackup: from }), error);
   await refused('zone3', { expectation: /did you mean "zone03"/ });
   await refused('zone03/', { expectation: /"zone03\/<backup>"/ });
   await refused('zone03/nope', { message: /no backup has this name/ });
@@ -110,7 +112,7 @@ test('refuses a backup that is misspelled or does not exist', async () => {
 
 test('plans a drill, and says what it costs and can reach', async () => {
   await put({ [manifestKey('zone03')]: manifest() });
-  const request = await prepareRecoveryDrill(sources, 'zone03', {});
+  const request = await planOperation(sources, 'RecoveryDrill', { zone: 'zone03' });
   assert.deepEqual([request.id, request.input.backup, request.input.into], ['drill-zone03', BACKUP, [13]]);
   assert.equal(await workerHash(request), request.hash);
   assert.match(request.plan, /real Secrets and can reach the internet/);
@@ -118,7 +120,8 @@ test('plans a drill, and says what it costs and can reach', async () => {
 });
 
 test("a scheduled drill chooses its backup and one of the account's numbers at each run", async () => {
-  const { input, takesAway = '' } = await prepareRecoveryDrill(sources, 'zone03', {
+  const { input, takesAway = '' } = await planOperation(sources, 'RecoveryDrill', {
+    zone: 'zone03',
     cadence: { everyMs: DAY },
   });
   assert.deepEqual([input.backup, input.into], [undefined, [1, 3, 5, 7, 9, 11, 13, 15]]);
@@ -127,7 +130,7 @@ test("a scheduled drill chooses its backup and one of the account's numbers at e
 
 test('refuses bad options of a drill', async () => {
   const refused = (options: object, error: object) =>
-    assert.rejects(prepareRecoveryDrill(sources, 'zone03', options), error);
+    assert.rejects(planOperation(sources, 'RecoveryDrill', { zone: 'zone03', ...options }), error);
   await refused({ into: '9' }, { expectation: /did you mean "zone09"/ });
   await refused({ into: 'zone04' }, { expectation: /assigns to this account/ });
   await refused({ into: 'zone03' }, { message: /zone03 is not free/ });

@@ -7,8 +7,8 @@ import { after, before, test } from 'node:test';
 import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { prepareCreateZoneFromSpec } from '../../planning/operations/create-zone.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { prepareUpdateZone } from '../../planning/operations/update-zone.ts';
 import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
 import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
@@ -59,7 +59,7 @@ async function update(stored: boolean | undefined, wanted?: boolean) {
   await cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key: manifestKey('zone03'), Body }));
   const file = join(folder, 'zone.yaml');
   writeFileSync(file, JSON.stringify(specWith(wanted, 3)));
-  return prepareUpdateZone(sources, file);
+  return planOperation(sources, 'UpdateZone', { file });
 }
 
 test('a new zone encrypts its Secrets unless the zone file says otherwise', async () => {

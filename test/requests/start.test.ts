@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { defaultPayloadConverter } from '@temporalio/common';
 import type { Client, WorkflowHandle } from '@temporalio/client';
+import { startOperation } from '../../clients/operations/start.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { startAndFollowOperation, type CliInvocation } from '../../clients/cli/shared/run-operation.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
-import { operationRequest } from '../../planning/request.ts';
 import { startRequest } from '../../clients/library/start-request.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { parseStartOptions } from '../../clients/operations/start-options.ts';
@@ -25,10 +26,13 @@ after(() => frame.close());
 
 const shown = { question: 'Do it?', plan: 'a plan', document: {}, hash: 'hash-of-it', done: () => 'done' };
 const zone = { environment: 'prod', bucket: 'store', zone: 'zone03' };
-const remove = (id: string) =>
-  operationRequest({ ...shown, type: 'NodeRemove', id, input: { ...zone, machine: 'worker-1' } });
-const prove = (id: string) =>
-  operationRequest({ ...shown, type: 'ProveBackup', id, input: { ...zone, backup: 'one' } });
+const remove = (id: string) => ({
+  ...shown,
+  type: 'NodeRemove',
+  id,
+  input: { ...zone, machine: 'worker-1' },
+});
+const prove = (id: string) => ({ ...shown, type: 'ProveBackup', id, input: { ...zone, backup: 'one' } });
 
 /** Returns the workflow's input after checking it against the operation's schema. */
 async function inputOf(type: OperationType, handle: WorkflowHandle): Promise<Record<string, unknown>> {
@@ -50,7 +54,7 @@ test('starting an operation approves its plan and passes on every start option',
     'on-failure': 'keep',
     'question-deadline': '2h',
   });
-  const handle = await remove('remove-1').start(client, { actor: 'alice', ...fields });
+  const handle = await startOperation(client, remove('remove-1'), { actor: 'alice', ...fields });
   assert.deepEqual(await inputOf('NodeRemove', handle), {
     ...zone,
     machine: 'worker-1',
@@ -64,21 +68,24 @@ test('starting an operation approves its plan and passes on every start option',
 });
 
 test('with --ask, the operation starts without an approved plan', async () => {
-  const handle = await remove('remove-2').start(client, { actor: 'alice', ...optionsOf({ ask: 'true' }) });
+  const handle = await startOperation(client, remove('remove-2'), {
+    actor: 'alice',
+    ...optionsOf({ ask: 'true' }),
+  });
   assert.equal('approvedPlan' in (await inputOf('NodeRemove', handle)), false);
-  const asking = prove('prove-1').start(client, { actor: 'alice', ...optionsOf({ ask: 'true' }) });
+  const asking = startOperation(client, prove('prove-1'), { actor: 'alice', ...optionsOf({ ask: 'true' }) });
   await assert.rejects(asking, refused(/Cannot use --ask with "prove-1": ProveBackup needs no approval/));
 });
 
 test("a second start with the same id is refused or joins the run, depending on the operation's definition", async () => {
-  await remove('remove-3').start(client, { actor: 'alice' });
-  const second = remove('remove-3').start(client, { actor: 'bob' });
+  await startOperation(client, remove('remove-3'), { actor: 'alice' });
+  const second = startOperation(client, remove('remove-3'), { actor: 'bob' });
   await assert.rejects(
     second,
     refused(/Cannot start "remove-3": an operation with this id is already running/),
   );
-  const first = await prove('prove-2').start(client, { actor: 'alice' });
-  const shared = await prove('prove-2').start(client, { actor: 'bob' });
+  const first = await startOperation(client, prove('prove-2'), { actor: 'alice' });
+  const shared = await startOperation(client, prove('prove-2'), { actor: 'bob' });
   assert.equal((await shared.describe()).runId, (await first.describe()).runId);
 });
 
@@ -113,7 +120,7 @@ test('only schedulable operations can be scheduled, and the schedule passes vali
 });
 
 test('backups can be scheduled every five minutes, as in 0.1.0, with the time limit of a ten-minute schedule', async () => {
-  const backup = operationRequest({ ...shown, type: 'EtcdBackupRestore', id: 'backup-5m', input: zone });
+  const backup = { ...shown, type: 'EtcdBackupRestore', id: 'backup-5m', input: zone };
   await assert.rejects(putSchedule(client, backup, 299_000, {}), refused(/Cannot start "backup-5m" every/));
   await putSchedule(client, backup, 300_000, {});
   const { action, spec } = await client.schedule.getHandle('backup-5m').describe();
@@ -129,7 +136,8 @@ test('invalid option values are reported with the expected values', () => {
 });
 
 test('a workflow id that ends like a run suffix is not mistaken for a run of another operation', async () => {
-  const handle = await prove('prove-zone03-backup-zone03.842081f8').start(client, { actor: 'alice' });
+  const request = await planOperation({ context: { environment: { name: 'a.842081f8' } } }, 'CleanUp', {});
+  const handle = await startOperation(client, request, { actor: 'alice' });
   assert.equal((await describeWorkflow(client, handle.workflowId)).workflowId, handle.workflowId);
 });
 
@@ -150,11 +158,13 @@ test('--ask is not passed to the bake that an operation needs first', async () =
 });
 
 test('a start that waits for an approval passes on its plan, with what it destroys first', async () => {
-  const request = operationRequest({ ...remove('shown-plan'), destroys: ['worker-1'] });
+  const request = { ...remove('shown-plan'), destroys: ['worker-1'] };
   const { memo } = await (
-    await request.start(client, { actor: 'alice', approvedPlan: undefined })
+    await startOperation(client, request, { actor: 'alice', approvedPlan: undefined })
   ).describe();
   assert.equal(memo?.['plan'], 'This destroys:\n  worker-1\n\na plan');
-  const approved = await (await remove('approved-plan').start(client, { actor: 'alice' })).describe();
+  const approved = await (
+    await startOperation(client, remove('approved-plan'), { actor: 'alice' })
+  ).describe();
   assert.equal(approved.memo?.['plan'], undefined);
 });

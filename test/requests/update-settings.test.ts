@@ -6,9 +6,9 @@ import { dirname, join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { prepareSettingsUpdate, type SettingsOptions } from '../../planning/updates/update-settings.ts';
-import { prepareUpdateZone } from '../../planning/operations/update-zone.ts';
 import { readObjectText, writeObjectText } from '../../connections/zone-store.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
@@ -99,7 +99,10 @@ function write(name: string, text: string): string {
 }
 
 const plan = (settings: Settings, options?: SettingsOptions) =>
-  prepareUpdateZone(sources, write('zone.yaml', JSON.stringify(specWith(settings))), options);
+  planOperation(sources, 'UpdateZone', {
+    file: write('zone.yaml', JSON.stringify(specWith(settings))),
+    ...options,
+  });
 
 /** Plans an update of `resources`, and records it as the operation does when it starts, or when it has finished. */
 async function update(

@@ -11,12 +11,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { inspect } from 'node:util';
+import { planOperation } from '../../planning/plan-operation.ts';
 import { packRecipe } from '../../planning/recipes/pack.ts';
-import { prepareApplyServices } from '../../planning/operations/apply-services.ts';
-import { prepareCreateZone } from '../../planning/operations/create-zone.ts';
-import { prepareRollingUpdate } from '../../planning/operations/rolling-service-update.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { prepareUpdateZone } from '../../planning/operations/update-zone.ts';
 import { temporalUiLink } from '../../connections/contexts.ts';
 import { withWarningsSentTo } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -100,11 +97,15 @@ const refusal = (message: RegExp) => (error: unknown) => {
   return true;
 };
 
-const create = (changes: object): ReturnType<typeof prepareCreateZone> =>
-  prepareCreateZone(
-    sources,
-    written('new.yaml', { ...zoneSpec(), zone: 7, image: { id: cloud.front.sourceImageId }, ...changes }),
-  );
+const create = (changes: object) =>
+  planOperation(sources, 'CreateZone', {
+    file: written('new.yaml', {
+      ...zoneSpec(),
+      zone: 7,
+      image: { id: cloud.front.sourceImageId },
+      ...changes,
+    }),
+  });
 const withChart = (chart: string, greeting = 'hi'): object => ({
   resources: [{ name: 'hello', chart, values: { greeting } }],
 });
@@ -156,10 +157,9 @@ test('a zone is updated from the file that it was created from, whichever releas
   for (const chart of [`http://${host()}/a.tgz`, url]) {
     const zone = await putZone(withChart(chart));
     warnings.length = 0;
-    const { input } = await prepareUpdateZone(
-      sources,
-      written('zone.yaml', { ...zone.spec, ...withChart(url) }),
-    );
+    const { input } = await planOperation(sources, 'UpdateZone', {
+      file: written('zone.yaml', { ...zone.spec, ...withChart(url) }),
+    });
     assert.equal(input.spec.resources?.[0]?.chart, chart);
     assert.equal(
       warnings.some((line) => line.includes('resources[0].chart has a credential')),
@@ -180,10 +180,16 @@ test("a new credential in a service's URL is refused, and an existing one only c
   });
   const file = written('services.yml', { web: service('postgres://ada:hunter2@db/shop') });
   const refused = refusal(/web\.containers\[0\]\.environment\.DATABASE: .*zonewright secret set/);
-  await assert.rejects(prepareApplyServices(sources, file, { zone: 'zone03' }), refused);
-  await assert.rejects(prepareRollingUpdate(sources, 'zone03', 'web', { file }), refused);
+  await assert.rejects(planOperation(sources, 'ApplyServices', { file, zone: 'zone03' }), refused);
+  await assert.rejects(
+    planOperation(sources, 'RollingServiceUpdate', { zone: 'zone03', service: 'web', file }),
+    refused,
+  );
 
-  await prepareApplyServices(sources, written('services.yml', { web: old }), { zone: 'zone03' });
+  await planOperation(sources, 'ApplyServices', {
+    file: written('services.yml', { web: old }),
+    zone: 'zone03',
+  });
   assert.match(warnings.at(-1) ?? '', /^warning: .*environment\.DATABASE has a credential/);
 });
 

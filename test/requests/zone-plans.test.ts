@@ -6,9 +6,8 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { toRecordSet } from '../../activities/cloud/aws/record-sets.ts';
-import { prepareDestroyZone } from '../../planning/operations/destroy-zone.ts';
+import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { prepareUpgradeZone } from '../../planning/operations/upgrade-zone.ts';
 import { RELEASE_TAG } from '../../domain/image/plan.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
@@ -81,7 +80,11 @@ function sourcesWith(made?: ClusterResources): RequestDependencies {
 }
 
 const upgrade = (made = NOTHING, loseVolumes = false) =>
-  prepareUpgradeZone(sourcesWith(made), 'zone03', { image: cloud.front.sourceImageId, loseVolumes });
+  planOperation(sourcesWith(made), 'UpgradeZone', {
+    zone: 'zone03',
+    image: cloud.front.sourceImageId,
+    loseVolumes,
+  });
 
 test('an upgrade with --image copies the old zone under the first free number', async () => {
   await writeZone();
@@ -105,7 +108,8 @@ test('an upgrade names the Kubernetes objects that it leaves behind, or carries 
     /^Kubernetes objects left behind: ConfigMap shop\/prices, Secret shop\/db and 28 more; --carry-objects/m,
   );
   assert.ok(!('carryObjects' in leaving.input));
-  const carrying = await prepareUpgradeZone(sourcesWith(NOTHING), 'zone03', {
+  const carrying = await planOperation(sourcesWith(NOTHING), 'UpgradeZone', {
+    zone: 'zone03',
     image: cloud.front.sourceImageId,
     carryObjects: true,
   });
@@ -123,7 +127,10 @@ test('--carry-objects is refused with an image whose border cannot restore objec
   await cloud.clients.ec2.send(new CreateTagsCommand({ Resources, Tags }));
   const options = { image: cloud.front.sourceImageId, carryObjects: true };
   await assert
-    .rejects(prepareUpgradeZone(sourcesWith(NOTHING), 'zone03', options), /zonewright 0\.2\.0 baked it/)
+    .rejects(
+      planOperation(sourcesWith(NOTHING), 'UpgradeZone', { zone: 'zone03', ...options }),
+      /zonewright 0\.2\.0 baked it/,
+    )
     .finally(() => cloud.clients.ec2.send(new DeleteTagsCommand({ Resources, Tags })));
 });
 
@@ -172,7 +179,7 @@ test('an upgrade plan lists abandoned volumes and the impact of destroying the o
 
 test('a destroy plan lists the stopped services, and which cluster-created resources are deleted or kept', async () => {
   await writeZone();
-  const { plan } = await prepareDestroyZone(sourcesWith(SOME), 'zone03');
+  const { plan } = await planOperation(sourcesWith(SOME), 'DestroyZone', { zone: 'zone03' });
   assert.match(plan, /^stops services: web$/m);
   assert.match(
     plan,
@@ -183,7 +190,7 @@ test('a destroy plan lists the stopped services, and which cluster-created resou
 
 test('a destroy plan says what is unknown if the zone and DNS do not respond', async () => {
   await writeZone();
-  const { plan } = await prepareDestroyZone(sourcesWith(), 'zone03');
+  const { plan } = await planOperation(sourcesWith(), 'DestroyZone', { zone: 'zone03' });
   assert.match(plan, /^deletes schedules: all that the zone has;/m);
   assert.match(plan, /^the cluster's load balancers and volumes are unknown/m);
   assert.match(plan, /hosted elsewhere, and DNS does not respond, so any of them may point at zone03$/m);

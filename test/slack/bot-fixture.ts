@@ -3,7 +3,7 @@ import { Argument } from 'commander';
 import { CliCommand } from '../../clients/cli/shared/command.ts';
 import { withStartOptions } from '../../clients/cli/shared/operation-options.ts';
 import type { OperationCommand } from '../../clients/operations/operation-commands.ts';
-import type { OperationRequest, StartableRequest } from '../../planning/request.ts';
+import type { OperationRequest } from '../../planning/request.ts';
 import { SlackBot } from '../../clients/slack/bot.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import type { StepView } from '../../domain/explain.ts';
@@ -115,7 +115,7 @@ export class SlackBotFixture {
     };
   }
 
-  #request(zone: string): StartableRequest {
+  #request(zone: string) {
     const id = `make-${zone}`;
     const cloud = this.frame.cloudFor(id);
     this.#clouds.push(cloud);

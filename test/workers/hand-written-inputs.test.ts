@@ -17,7 +17,9 @@ import { findOperationRecord } from '../../clients/operations/records.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
@@ -267,4 +269,18 @@ test("an inline zone file is checked with the worker's IAM role, and the approve
   await signal(id, 'approve');
   await eventually(storedKeys, (keys) => keys.includes(manifestKey('zone04')));
   await handle(id).terminate();
+});
+
+test("a full input gets the client's safety checks once its zone is locked", async () => {
+  const { manifest } = activeZone({ resources: [{ name: 'ebs', manifest: 'ebs.yaml', role: 'ebs-csi' }] });
+  const { environment, imageId, spec } = manifest;
+  const Body = JSON.stringify(manifest);
+  await cloud.clients.s3.send(new PutObjectCommand({ Bucket: place.bucket, Key: manifestKey(zone), Body }));
+  const input = { environment, zone, bucket: place.bucket, imageId, spec: { ...spec, resources: undefined } };
+  const { hash } = planUpdate(manifest, input, nodeUserData);
+  const id = await start('UpdateZone', { ...input, actor: 'alice', approvedPlan: hash });
+  assert.match(
+    (await failureOf(id)).message,
+    /"role: ebs-csi" while the cluster has PersistentVolumes.*nothing was created/s,
+  );
 });

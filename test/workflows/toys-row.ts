@@ -30,6 +30,7 @@ export const toyDefinitionOf = <S extends InputSchema>(input: S): OperationDefin
   startedBy: ['person', 'schedule'],
   approval: false,
   onFailure: 'roll-back',
+  shortInput: z.object({}),
   input,
 });
 

@@ -1,5 +1,5 @@
 /** Decides which AWS key from `.env` each service of docker-compose.yml gets. */
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -34,7 +34,7 @@ function readKey(env: Variables, prefix: string): AwsKey | undefined {
   const [id, secret] = [env[idName], env[secretName]];
   if (id && secret) return { id, secret, sessionToken: env[`${prefix}AWS_SESSION_TOKEN`] || undefined };
   if (!id && !secret) return undefined;
-  throw new ClientError(EXIT.usage, `Cannot use .env: ${id ? secretName : idName} is not set`, {
+  throw new ClientError('usage', `Cannot use .env: ${id ? secretName : idName} is not set`, {
     expectation: `both ${idName} and ${secretName}`,
   });
 }
@@ -54,14 +54,14 @@ export function separateKeys(env: Variables, workflowsCallsAws: boolean): AwsKey
     const twin = key && SERVICES.find((other) => keys[other]?.id === key.id);
     if (twin !== undefined) {
       const message = `Cannot use .env: ${nameOf(twin)} and ${nameOf(service)} are the same key`;
-      throw new ClientError(EXIT.usage, message, { expectation });
+      throw new ClientError('usage', message, { expectation });
     }
     keys[service] = key;
   }
   const required: readonly Service[] = workflowsCallsAws ? [...WORKER_ROLES, 'workflows'] : WORKER_ROLES;
   const missing = required.filter((service) => keys[service] === undefined).map(nameOf);
   if (missing.length > 0)
-    throw new ClientError(EXIT.usage, `Cannot use .env: no value for ${missing.join(', ')}`, { expectation });
+    throw new ClientError('usage', `Cannot use .env: no value for ${missing.join(', ')}`, { expectation });
   return keys;
 }
 

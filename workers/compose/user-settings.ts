@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join, relative } from 'node:path';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 import { type ContextFile, contextSchema } from '../../domain/context.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
@@ -60,7 +60,7 @@ function readMounted(mounted: string, hostPath: string, setting: string): Buffer
     return readFileSync(mounted);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new ClientError(EXIT.usage, `Cannot read "${hostPath}" (${code})`, {
+    throw new ClientError('usage', `Cannot read "${hostPath}" (${code})`, {
       expectation: `a file for ${setting}`,
     });
   }
@@ -73,7 +73,7 @@ function fromContext(env: Variables, mounts: string): Omit<UserSettings, 'slackS
     existsSync(join(mounted, one)),
   );
   if (!isAbsolute(home) || file === undefined) {
-    throw new ClientError(EXIT.usage, `Cannot find context "${name}" in CONTEXT_HOME "${home}"`, {
+    throw new ClientError('usage', `Cannot find context "${name}" in CONTEXT_HOME "${home}"`, {
       expectation: `the absolute path of the folder that contains "contexts/${name}.yaml", such as "/home/alice/.config/zonewright"`,
     });
   }
@@ -132,7 +132,7 @@ function fromVariables(env: Variables, mounts: string): Omit<UserSettings, 'slac
     const older = env['ZONEWRIGHT_BUCKET']
       ? `; a file of an earlier release needs ${missing.join(', ')}`
       : '';
-    throw new ClientError(EXIT.usage, 'Cannot use .env: CONTEXT_NAME is not set', {
+    throw new ClientError('usage', 'Cannot use .env: CONTEXT_NAME is not set', {
       expectation: `CONTEXT_NAME and CONTEXT_HOME, as in .env.example${older}`,
     });
   }

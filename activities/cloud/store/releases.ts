@@ -1,6 +1,4 @@
-/** Reads which zonewright release each machine of a zone runs. The CLI's version is planning/zones/releases.ts. */
-import { paginateDescribeImages } from '@aws-sdk/client-ec2';
-import { collectPages } from '../../../domain/pagination.ts';
+/** Reads which zonewright release each machine of a zone runs. */
 import {
   assertBordersCanRunOperation,
   type OperationOnMachine,
@@ -11,12 +9,11 @@ import {
   assertImagesNotOutdated,
   type MachineZonewrightVersion,
   type MachineVersionSources,
-  type Tags,
 } from '../../../domain/zone/state/releases.ts';
+import { describeImageTags } from '../../../planning/zones/ec2-readers.ts';
 import type { WorkerAwsClients } from '../aws/clients.ts';
 import { readManifest } from './manifests.ts';
 import { readObject } from './objects.ts';
-import { tagsOf } from '../aws/tags.ts';
 
 /** Returns the zonewright release of each machine of a zone, or only of the machines with the given role. */
 export function listMachineSoftwareVersions(
@@ -26,7 +23,7 @@ export function listMachineSoftwareVersions(
   role?: string,
 ): Promise<MachineZonewrightVersion[]> {
   const sources: MachineVersionSources = {
-    imageTags: (ids) => imageTags(ec2, ids, signal),
+    imageTags: (ids) => describeImageTags({ ec2 }, ids, signal),
     text: async (name) => (await readObject(s3, name, signal))?.text,
   };
   return findZonewrightVersionsOfMachines(manifest, sources, role);
@@ -57,17 +54,10 @@ export async function assertImagesCanJoinZone(
   withEtcdQuota: readonly string[] = [],
 ): Promise<void> {
   if (imageIds.length > 0)
-    assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal), encryptsSecrets, withEtcdQuota);
-}
-
-export async function imageTags(
-  ec2: WorkerAwsClients['ec2'],
-  ids: readonly string[],
-  signal: AbortSignal,
-): Promise<Map<string, Tags>> {
-  // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
-  const Filters = [{ Name: 'image-id', Values: [...ids] }];
-  const pages = paginateDescribeImages({ client: ec2 }, { Filters }, { abortSignal: signal });
-  const images = await collectPages(pages, (page) => page.Images);
-  return new Map(images.map(({ ImageId = '', Tags }) => [ImageId, tagsOf(Tags)]));
+    assertImagesNotOutdated(
+      zone,
+      await describeImageTags({ ec2 }, imageIds, signal),
+      encryptsSecrets,
+      withEtcdQuota,
+    );
 }

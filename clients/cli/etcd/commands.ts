@@ -1,30 +1,16 @@
 /** `zonewright etcd`: backs up a zone's etcd, and lists, pins, proves and restores its backups. */
 import { InvalidArgumentError, Option } from 'commander';
+import { formatDuration } from '../../../domain/durations.ts';
+import { formatMegabytes, formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { redactUrls } from '../../../domain/text/url-credentials.ts';
-import {
-  formatDuration,
-  formatMegabytes,
-  formatTable,
-  commandAction,
-  type Output,
-} from '../../terminal/output.ts';
-import type { RestoreObjectsOptions } from '../../../planning/operations/restore-objects.ts';
-import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
-
-interface BackUpOptions extends CadenceOptions {
-  readonly keepLast?: number;
-  readonly keepHourly?: number;
-  readonly keepDaily?: number;
-  readonly keepWeekly?: number;
-  readonly keepMonthly?: number;
-}
 
 const ZONE = 'zone name';
 const BACKUP = 'backup name, a unique part of it, or "latest"';
@@ -55,24 +41,6 @@ export function addEtcdCommands(program: CliCommand): void {
         'Back up hourly, and keep a daily backup for two weeks',
       )
       .example('etcd backup zone03 --cron "30 2 * * *" --time-zone Europe/Berlin', 'Back up every night'),
-    async (sources, zone: string, options: BackUpOptions) => {
-      const { prepareEtcdBackup } = await import('../../../planning/operations/etcd-backup-restore.ts');
-      const { cadenceFromOptions } = await import('../../schedules/cadence-options.ts');
-      const {
-        keepLast: last,
-        keepHourly: hourly,
-        keepDaily: daily,
-        keepWeekly: weekly,
-        keepMonthly: monthly,
-      } = options;
-      const rules = Object.entries({ last, hourly, daily, weekly, monthly }).filter(
-        ([, value]) => value !== undefined,
-      );
-      return prepareEtcdBackup(sources, zone, {
-        rules: Object.fromEntries(rules),
-        ...cadenceFromOptions(options),
-      });
-    },
   );
   addBackupCommands(etcd);
   addDrillCommand(etcd);
@@ -86,12 +54,6 @@ export function addEtcdCommands(program: CliCommand): void {
       .argument('[backup]', BACKUP, 'latest')
       .description('verify an existing backup by restoring it into a temporary etcd')
       .example('etcd prove zone03'),
-    async (sources, zone: string, selector: string) =>
-      (await import('../../../planning/operations/prove-backup.ts')).prepareProveBackup(
-        sources,
-        zone,
-        selector,
-      ),
   );
   setStartOperationAction(
     ['EtcdRestore', 'RestoreObjects'],
@@ -122,25 +84,9 @@ export function addEtcdCommands(program: CliCommand): void {
         'etcd restore zone04 latest --namespace shop --from-zone zone03',
         'Copy a namespace from another zone',
       ),
-    async (
-      sources,
-      zone: string,
-      selector: string,
-      options: RestoreObjectsOptions & { readonly avoid?: string },
-    ) =>
-      (options.namespace ?? options.allNamespaces ?? options.fromZone) === undefined
-        ? (await import('../../../planning/operations/etcd-restore.ts')).prepareEtcdRestore(
-            sources,
-            zone,
-            selector,
-            options.avoid,
-          )
-        : (await import('../../../planning/operations/restore-objects.ts')).prepareRestoreObjects(
-            sources,
-            zone,
-            selector,
-            options,
-          ),
+    ({ namespace, allNamespaces, fromZone }) => ({
+      type: (namespace ?? allNamespaces ?? fromZone) === undefined ? 'EtcdRestore' : 'RestoreObjects',
+    }),
   );
 }
 

@@ -1,13 +1,7 @@
 /** `zonewright etcd drill`: rehearses the recovery of a zone. */
-import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
-import { parseDuration } from '../shared/operation-options.ts';
-
-interface DrillCommandOptions extends CadenceOptions {
-  readonly into?: string;
-  readonly timeout?: number;
-}
+import { parseDuration, asText } from '../shared/operation-options.ts';
 
 export function addDrillCommand(etcd: CliCommand): void {
   setStartOperationAction(
@@ -20,7 +14,7 @@ export function addDrillCommand(etcd: CliCommand): void {
       .option(
         '--timeout <duration>',
         'fail if the services do not answer within this time (default: 2h)',
-        parseDuration,
+        asText(parseDuration),
       )
       .option(
         '--every <duration>',
@@ -35,16 +29,5 @@ export function addDrillCommand(etcd: CliCommand): void {
       .example('etcd drill zone03 --plan', 'Show what the temporary zone costs and can reach')
       .example('etcd drill zone03', 'Run a drill now')
       .example('etcd drill zone03 --cron "0 6 * * mon"', 'Run a drill every Monday'),
-    async (sources, zone: string, backup: string, options: DrillCommandOptions) => {
-      const { prepareRecoveryDrill } = await import('../../../planning/operations/recovery-drill.ts');
-      const { cadenceFromOptions } = await import('../../schedules/cadence-options.ts');
-      const { into, timeout: timeoutMs } = options;
-      return prepareRecoveryDrill(sources, zone, {
-        backup,
-        into,
-        timeoutMs,
-        cadence: cadenceFromOptions(options),
-      });
-    },
   );
 }

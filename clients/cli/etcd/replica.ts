@@ -1,14 +1,10 @@
 /** `zonewright etcd import`, and the replica's part of `zonewright etcd backups`. */
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
+import { formatDuration } from '../../../domain/durations.ts';
+import { formatMegabytes, formatTable } from '../../../planning/text/table.ts';
 import type { ImportedBackup } from '../../etcd/import.ts';
 import type { ReplicaCoverage } from '../../etcd/replica.ts';
-import {
-  commandAction,
-  formatDuration,
-  formatMegabytes,
-  formatTable,
-  type Output,
-} from '../../terminal/output.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 
 export function addImportCommand(etcd: CliCommand): void {

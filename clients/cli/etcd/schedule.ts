@@ -1,4 +1,7 @@
 /** `zonewright schedule`: manages the Temporal schedules that start recurring operations. */
+import { formatDuration } from '../../../domain/durations.ts';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
@@ -6,7 +9,6 @@ import type { ScheduleDetails, ScheduleSummary } from '../../../domain/schedules
 import { printable } from '../../../domain/text/printable.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { formatDuration, formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { reasonOption, withFollowOptions } from '../shared/operation-options.ts';
 
 const ID = 'schedule id, from "schedule list"';

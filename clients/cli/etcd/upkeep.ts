@@ -1,21 +1,6 @@
 /** `zonewright etcd defrag` and `etcd disarm`: free space in a zone's etcd, and clear its alarms. */
 import type { CliCommand } from '../shared/command.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
-import type { OperationRequestBuilder } from '../shared/perform.ts';
-
-interface UpkeepOptions {
-  readonly force?: boolean;
-  readonly corrupt?: boolean;
-}
-
-const requestBuilder =
-  (task: 'defrag' | 'disarm'): OperationRequestBuilder<[string, UpkeepOptions]> =>
-  async (sources, zone, { force = false, corrupt = false }) =>
-    (await import('../../../planning/operations/maintain-etcd.ts')).prepareMaintainEtcd(sources, zone, {
-      task,
-      force,
-      corrupt,
-    });
 
 export function addEtcdUpkeepCommands(etcd: CliCommand): void {
   setStartOperationAction(
@@ -27,7 +12,7 @@ export function addEtcdUpkeepCommands(etcd: CliCommand): void {
       .description('shrink the database files of etcd, one member at a time')
       .example('etcd defrag zone03 --plan', 'Show the size and quota of each member')
       .example('etcd defrag zone03'),
-    requestBuilder('defrag'),
+    () => ({ task: 'defrag' }),
   );
   setStartOperationAction(
     'MaintainEtcd',
@@ -38,6 +23,6 @@ export function addEtcdUpkeepCommands(etcd: CliCommand): void {
       .option('--force', 'skip members that are not responding')
       .description('make a full etcd accept writes again: compact, defragment and clear the NOSPACE alarm')
       .example('etcd disarm zone03'),
-    requestBuilder('disarm'),
+    () => ({ task: 'disarm' }),
   );
 }

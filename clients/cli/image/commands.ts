@@ -1,12 +1,12 @@
 /** `zonewright image`: bakes machine images from recipes, and lists and deletes them. */
 import { InvalidArgumentError } from 'commander';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import { DEFAULT_KUBERNETES_VERSION } from '../../../domain/zone/spec/versions.ts';
 import type { BakedImage } from '../../../planning/images/catalog.ts';
-import type { BakeOptions } from '../../../planning/operations/bake-ami.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addImageCommands(program: CliCommand): void {
@@ -46,8 +46,7 @@ const addBakeCommand = (image: CliCommand): CliCommand =>
       .example('image bake builtin:zone', 'Bake the standard image for zone machines')
       .example('image bake ./my-recipe --log', 'Bake your own recipe and follow the build log')
       .example('image bake builtin:zone --security-updates', "Bake it again with today's security updates"),
-    async (sources, folder: string, options: BakeOptions) =>
-      (await import('../../../planning/operations/bake-ami.ts')).prepareBakeAmi(sources, folder, options),
+    (given) => ({ recipe: given['recipe-folder'] }),
   );
 
 function addListCommand(image: CliCommand): void {
@@ -133,7 +132,7 @@ function addRemoveCommand(image: CliCommand): void {
         const used = images.find(({ users }) => users.length > 0);
         if (used !== undefined) {
           const message = `Cannot remove image "${used.id}": it is used by ${used.users.join(', ')}`;
-          throw new ClientError(EXIT.refused, message, { expectation: 'an image that is not in use' });
+          throw new ClientError('refused', message, { expectation: 'an image that is not in use' });
         }
         await removeAll(output, images, yes);
       }),

@@ -99,11 +99,9 @@ async function serviceLogs(
   const { zone, recorded } = await readZoneState(loadContext(), name);
   const { spec } = requireService(recorded, service, zone);
   if (spec.containers.length === 0)
-    throw new ClientError(
-      EXIT.usage,
-      `Cannot read container logs of "${service}": it runs as a systemd unit`,
-      { expectation: `"zonewright node logs ${zone} <node> --unit '${service}@*'"` },
-    );
+    throw new ClientError('usage', `Cannot read container logs of "${service}": it runs as a systemd unit`, {
+      expectation: `"zonewright node logs ${zone} <node> --unit '${service}@*'"`,
+    });
   const matches = grepExpression(options.grep ?? '');
   return readThroughTunnel(output, zone, undefined, ({ address, entry, signal, problem }) =>
     printLogLines(output, zone, options, (onLine) =>
@@ -159,7 +157,7 @@ async function showStoredLogs(
   const { LOG_STORE_PORT } = await import('../../../domain/machines/logs.ts');
   const { zone, spec } = manifest;
   if (spec.monitoring !== true)
-    throw new ClientError(EXIT.refused, `Cannot search the logs of "${zone}": the zone does not store logs`, {
+    throw new ClientError('refused', `Cannot search the logs of "${zone}": the zone does not store logs`, {
       expectation:
         'a zone with "monitoring: true"; use "node logs" or "service logs" for running machines and service instances',
     });

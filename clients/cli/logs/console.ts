@@ -1,5 +1,5 @@
 /** `zonewright node console`: what a machine's kernel, systemd, cloud-init and join agent wrote to its serial console. */
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 
@@ -25,13 +25,13 @@ async function printConsole(
   await withBootedMachine(name, node, async (logs, booted) => {
     const { zone, machine, instanceId } = booted;
     if (isExternalHostId(instanceId))
-      throw new ClientError(EXIT.usage, `Cannot read the console of "${machine}": it is a host outside EC2`, {
+      throw new ClientError('usage', `Cannot read the console of "${machine}": it is a host outside EC2`, {
         expectation: `"zonewright node logs ${zone} ${machine} --boot" for its join log`,
       });
     const current = await logs.console(booted, !follow);
     const first = current.length > 0 ? current : await logs.savedConsole(booted);
     if (first.length === 0 && !follow)
-      throw new ClientError(EXIT.failed, `EC2 has no console output of "${machine}" (${instanceId})`, {
+      throw new ClientError('failed', `EC2 has no console output of "${machine}" (${instanceId})`, {
         expectation: 'an instance that has begun to boot; add "--follow" to wait for it',
       });
     const lines: string[] = [];

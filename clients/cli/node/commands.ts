@@ -1,15 +1,13 @@
 /** `zonewright node`: joins, lists, labels, replaces and removes a zone's machines. */
+import { InvalidInput } from '../../../domain/errors.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { JoinScriptOptions } from '../../hosts/join-script.ts';
-import type { JoinOptions } from '../../../planning/operations/node-join.ts';
-import type { NodeRemoveOptions } from '../../../planning/operations/node-remove.ts';
-import type { NodeReplaceOptions } from '../../../planning/operations/node-replace.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { addNodeConsoleCommand } from '../logs/console.ts';
 import { addNodeLogsCommand } from '../logs/commands.ts';
 import { parseWholeNumber } from '../shared/numbers.ts';
-import { setStartOperationAction } from '../shared/operation-command.ts';
-import { bootLogOption, parseDuration } from '../shared/operation-options.ts';
+import { setStartOperationAction, setHostScriptAction } from '../shared/operation-command.ts';
+import { bootLogOption, parseDuration, asText } from '../shared/operation-options.ts';
 
 const NODE = 'machine name (e.g. worker-2), instance id or Kubernetes node name';
 const MACHINE = 'name of the new machine, e.g. worker-2 (default: the lowest free number)';
@@ -37,11 +35,9 @@ export function addNodeCommands(program: CliCommand): void {
       .example('node join zone03 --count 2', 'Add two worker nodes')
       .example('node join zone03 --role director', 'Add a control-plane node')
       .example('node join zone03 --log', 'Watch the new machine boot'),
-    async (sources, zone: string, options: JoinOptions) =>
-      (await import('../../../planning/operations/node-join.ts')).prepareNodeJoins(sources, zone, options),
   );
 
-  setStartOperationAction(
+  setHostScriptAction(
     'NodeJoin',
     node
       .command('join-script')
@@ -79,13 +75,7 @@ export function addNodeCommands(program: CliCommand): void {
       .argument('<labels...>', 'key=value to set a label, key- to remove it')
       .description("change a node's labels, including its scheduling groups")
       .example('node label zone03 worker-1 example.com/disk=ssd example.com/old-'),
-    async (sources, zone: string, name: string, labels: readonly string[]) =>
-      (await import('../../../planning/operations/label-node.ts')).prepareLabelNode(
-        sources,
-        zone,
-        name,
-        labels,
-      ),
+    ({ labels }) => ({ labels: labelsOf(labels as string[]) }),
   );
 
   setStartOperationAction(
@@ -96,16 +86,9 @@ export function addNodeCommands(program: CliCommand): void {
       .argument('<node>', NODE)
       .option('--force', FORCE)
       .option('--last', 'allow removing the last machine of its role')
-      .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
+      .option('--drain-deadline <duration>', DRAIN_DEADLINE, asText(parseDuration))
       .description('drain a node and terminate its machine')
       .example('node remove zone03 worker-2'),
-    async (sources, zone: string, name: string, options: NodeRemoveOptions) =>
-      (await import('../../../planning/operations/node-remove.ts')).prepareNodeRemove(
-        sources,
-        zone,
-        name,
-        options,
-      ),
   );
 
   setStartOperationAction(
@@ -120,18 +103,29 @@ export function addNodeCommands(program: CliCommand): void {
         parseWholeNumber,
       )
       .option('--force', FORCE)
-      .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
+      .option('--drain-deadline <duration>', DRAIN_DEADLINE, asText(parseDuration))
       .addOption(bootLogOption())
       .description('join a new node, then drain and remove the old one')
       .example('node replace zone03 worker-2'),
-    async (sources, zone: string, name: string, options: NodeReplaceOptions) =>
-      (await import('../../../planning/operations/node-replace.ts')).prepareNodeReplace(
-        sources,
-        zone,
-        name,
-        options,
-      ),
   );
+}
+
+/** Reads labels as kubectl writes them. */
+function labelsOf(given: readonly string[]): Record<string, string | null> {
+  const read = given.map((text): [string, string | null] => {
+    const at = text.indexOf('=');
+    if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
+    if (at < 0 && /.-$/.test(text)) return [text.slice(0, -1), null];
+    const expected = 'key=value, or key- to remove a label';
+    throw new InvalidInput('the labels', [{ path: 'label', value: text, expected }]);
+  });
+  const keys = read.map(([key]) => key);
+  const duplicate = keys.find((key, at) => keys.indexOf(key) !== at);
+  if (duplicate !== undefined)
+    throw new InvalidInput('the labels', [
+      { path: 'label', value: duplicate, expected: 'each label key only once' },
+    ]);
+  return Object.fromEntries(read);
 }
 
 async function list(output: Output, zone: string): Promise<void> {

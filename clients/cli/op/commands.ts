@@ -35,8 +35,6 @@ const addCleanUpCommand = (op: CliCommand): CliCommand =>
       )
       .example('op clean-up', 'List the leftovers')
       .example('op clean-up --remove --every 24h', 'Delete leftovers once a day'),
-    async (sources, { remove = false }: { remove?: boolean }) =>
-      (await import('../../../planning/operations/clean-up.ts')).prepareCleanUp(sources, remove),
   );
 
 function addExplainCommand(op: CliCommand): void {

@@ -1,7 +1,9 @@
 /** `zonewright op list` and `op export`: list running and finished operations. */
 import { InvalidArgumentError, Option } from 'commander';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
 import { blockedOperationsLink } from '../../../connections/temporal-ui.ts';
 import { OPEN_STATES, OUTCOMES } from '../../../domain/operations/states.ts';
@@ -10,7 +12,6 @@ import { printableJson } from '../../../domain/text/printable.ts';
 import { parsePositiveDurationMs } from '../../../planning/input/duration.ts';
 import type { OperationFilter, OperationSummary } from '../../../planning/runs/operations.ts';
 import { toSingleLineCell, cutToColumns } from '../../../planning/text/columns.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
 import { operationDisplayId, operationDurationText } from './show.ts';
 
@@ -150,7 +151,7 @@ async function checkZoneName(output: Output, zone: string | undefined): Promise<
   if (issue === undefined) return;
   if (!issue.message.includes('did you mean'))
     return output.progress(`warning: no zone can be called "${zone}"; expected ${issue.message}`);
-  throw new ClientError(EXIT.usage, `Cannot list operations of zone "${zone}"`, {
+  throw new ClientError('usage', `Cannot list operations of zone "${zone}"`, {
     expectation: issue.message,
   });
 }
@@ -162,7 +163,7 @@ async function checkOperationType(type: string | undefined): Promise<void> {
   const { nearestWord } = await import('../../../domain/text/spelling.ts');
   const types = Object.keys(operations);
   const nearest = nearestWord(type, types);
-  throw new ClientError(EXIT.usage, `Cannot list operations of type "${type}"`, {
+  throw new ClientError('usage', `Cannot list operations of type "${type}"`, {
     expectation: nearest === undefined ? `one of ${types.join(', ')}` : `did you mean "${nearest}"?`,
   });
 }

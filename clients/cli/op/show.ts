@@ -1,5 +1,7 @@
 /** `zonewright op show`: prints an operation's steps and progress. */
 import { Option } from 'commander';
+import { formatDuration } from '../../../domain/durations.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
@@ -8,7 +10,6 @@ import { printableMessage } from '../../../domain/text/printable.ts';
 import type { OperationSummary } from '../../../planning/runs/operations.ts';
 import type { OperationRecord } from '../../operations/records.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
-import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
 import { drawStepTree, NO_COLORS } from '../../terminal/progress-tree.ts';
 import { withFollowOptions } from '../shared/operation-options.ts';
 import type { TimelineFormat } from './timeline.ts';

@@ -1,8 +1,8 @@
 /** `zonewright pki list` and `pki rotate`: show and replace a zone's CAs, keys and certificates. */
 import { Argument, Option } from 'commander';
 import { ROTATION_PHASES, ROTATION_TARGETS } from '../../../domain/pki/rotation-names.ts';
-import type { RotateOptions } from '../../../planning/operations/rotate-keys.ts';
-import { commandAction, formatTable, type Output } from '../../terminal/output.ts';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { ListedKey } from '../../zones/keys.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
@@ -28,11 +28,7 @@ export function addZoneKeyCommands(pki: CliCommand): void {
       .example('pki rotate zone03 kubernetes-ca --until trust', 'Add a new CA, and stop')
       .example('pki rotate zone03 --resume')
       .example('pki rotate zone03 all', 'Replace every CA and key'),
-    async (sources, zone: string, targets: RotateOptions['targets'], options: RotateOptions) =>
-      (await import('../../../planning/operations/rotate-keys.ts')).prepareRotateKeys(sources, zone, {
-        ...options,
-        targets,
-      }),
+    ({ keys }) => ({ targets: keys }),
   );
 }
 

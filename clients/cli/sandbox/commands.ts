@@ -1,10 +1,12 @@
 /** `zonewright sandbox`: manages the local environment of Temporal, an emulated AWS and containers as machines. */
 import { InvalidArgumentError, Option } from 'commander';
+import { formatDuration } from '../../../domain/durations.ts';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { SimulatedAwsProfileName } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxOptions } from '../../../sandbox/prepare.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { formatDuration, formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { waitForShutdownSignal } from '../../shutdown-signal.ts';
 import { parsePort } from '../shared/numbers.ts';
 

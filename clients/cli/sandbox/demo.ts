@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
+import { formatDuration } from '../../../domain/durations.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import {
   startHttpLoadGenerator,
@@ -11,7 +12,6 @@ import {
 } from '../../../sandbox/load/load.ts';
 import { mergeLoadTestReports } from '../../../sandbox/load/merge-reports.ts';
 import { readSandboxState } from '../../../sandbox/state.ts';
-import { formatDuration } from '../../terminal/output.ts';
 import { commandLine, formatCommandsWithComments, displayPath } from '../shell/invocation.ts';
 import type { CommandResult, DemoNarrator } from './narrator.ts';
 

@@ -134,6 +134,6 @@ async function waitForState(narrator: DemoNarrator, operation: string, state: st
     // An overdue operation is blocked before it asks.
     if (explanation?.state === state && (state !== 'blocked' || explanation.question)) return text;
     if (code !== EXIT.done || performance.now() > deadline)
-      throw new ClientError(EXIT.failed, `Cannot continue the demo: "${operation}" is not ${state}\n${text}`);
+      throw new ClientError('failed', `Cannot continue the demo: "${operation}" is not ${state}\n${text}`);
   }
 }

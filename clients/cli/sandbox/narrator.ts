@@ -1,6 +1,7 @@
 /** Filters the demo's output: always prints the main steps, and details only with `--verbose` or after a failure. */
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { formatDuration, type Output } from '../../terminal/output.ts';
+import { formatDuration } from '../../../domain/durations.ts';
+import type { Output } from '../../terminal/output.ts';
 import type { FollowedOperation } from '../../terminal/presenter.ts';
 import { SummaryScreen } from '../../terminal/summary-screen.ts';
 

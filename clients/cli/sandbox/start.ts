@@ -3,12 +3,13 @@
  * the user is not root. With `--once` it takes everything down afterwards. A failed request makes it exit with 1.
  */
 import { join } from 'node:path';
+import { formatDuration } from '../../../domain/durations.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { ToolProgress } from '../../../toolchain/index.ts';
-import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
 import type { LoadedZoneSpec } from '../../../planning/zones/read-spec.ts';
 import { quoteShellWord } from '../shell/invocation.ts';
 import type { Chapter } from './demo.ts';
@@ -107,12 +108,12 @@ async function wantsLightDemo({ light: asked, file }: StartCommandOptions): Prom
   const { isLightSandbox } = await import('../../../sandbox/up.ts');
   const light = asked ?? process.getuid?.() !== 0;
   if (light && file !== undefined)
-    throw new ClientError(EXIT.usage, `Cannot create the zone of "${file}": the light demo has no machines`, {
+    throw new ClientError('usage', `Cannot create the zone of "${file}": the light demo has no machines`, {
       expectation: 'root and no --light, or no --file',
     });
   if (isLightSandbox(sandboxHome()) === !light)
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot start this demo: a ${light ? 'full' : 'light'} sandbox is running in "${sandboxHome()}"`,
       { expectation: NO_OTHER_SANDBOX },
     );
@@ -127,7 +128,7 @@ async function runLightDemo(demo: Demo): Promise<ExitCode> {
   narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
   const manifest = await activeZone(demo.read);
   if (manifest === undefined)
-    throw new ClientError(EXIT.refused, 'Cannot run the light demo: its zone was destroyed', {
+    throw new ClientError('refused', 'Cannot run the light demo: its zone was destroyed', {
       expectation: NO_OTHER_SANDBOX,
     });
   if (options.zoneOnly === true || (await hasDemoService(manifest))) return showExistingZone(demo, manifest);
@@ -246,7 +247,7 @@ async function ensureUp(demo: Demo): Promise<void> {
   const wasRunning = sandbox?.starting !== true && processes.some(({ alive }) => alive);
   if (options.once === true && wasRunning) {
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot use --once: it would stop the sandbox that is already running in "${home}"`,
       { expectation: NO_OTHER_SANDBOX },
     );

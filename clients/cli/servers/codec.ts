@@ -1,7 +1,7 @@
 /** `zonewright payload-key` and `zonewright codec-server`: the commands of payload encryption. */
 import { Option } from 'commander';
 import { readFileSync } from 'node:fs';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import type { PayloadKeySettings } from '../../../domain/payload-encryption.ts';
 import { waitForShutdownSignal } from '../../shutdown-signal.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
@@ -60,7 +60,7 @@ async function runCodecServer(output: Output, flags: ServerFlags): Promise<void>
   const context = loadContext();
   if (context.payloadEncryption === undefined)
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot start the codec server: context "${context.name}" has no "payloadEncryption"`,
     );
   const { server, url } = await serveCodec({
@@ -87,14 +87,14 @@ async function readTlsFiles({
 }: ServerFlags): Promise<{ cert: Buffer; key: Buffer } | undefined> {
   if (certFile === undefined && keyFile === undefined) return undefined;
   if (certFile === undefined || keyFile === undefined)
-    throw new ClientError(EXIT.usage, 'Specify both "--cert-file" and "--key-file"');
+    throw new ClientError('usage', 'Specify both "--cert-file" and "--key-file"');
   const { createSecureContext } = await import('node:tls');
   try {
     const pair = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
     createSecureContext(pair);
     return pair;
   } catch (cause) {
-    throw new ClientError(EXIT.usage, `Cannot serve TLS with "${certFile}" and "${keyFile}"`, {
+    throw new ClientError('usage', `Cannot serve TLS with "${certFile}" and "${keyFile}"`, {
       cause,
       expectation: 'PEM files of a certificate and its private key',
     });
@@ -116,5 +116,5 @@ async function createKey({ kmsKey, file }: KeyFlags): Promise<PayloadKeySettings
   const { createFilePayloadKey, createKmsPayloadKey } = await import('../../../connections/payloads/keys.ts');
   if (file) return createFilePayloadKey(file);
   if (kmsKey) return createKmsPayloadKey(loadContext(), kmsKey);
-  throw new ClientError(EXIT.usage, 'Cannot create a payload key: specify "--kms-key" or "--file"');
+  throw new ClientError('usage', 'Cannot create a payload key: specify "--kms-key" or "--file"');
 }

@@ -1,8 +1,9 @@
 /** `zonewright workers`: manages Temporal worker versions. An operation stays on the version that it started on. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 
 export function addWorkersCommands(program: CliCommand): void {
   const workers = program.command('workers').description('list and promote Temporal worker versions');
@@ -52,7 +53,7 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
     const known = await workerVersions(client);
     const found = known.versions;
     if (!found.some((one) => one.version === version)) {
-      throw new ClientError(EXIT.usage, `Cannot promote version "${version}": there is no such version`, {
+      throw new ClientError('usage', `Cannot promote version "${version}": there is no such version`, {
         expectation:
           found.length > 0
             ? `one of ${found.map((one) => one.version).join(', ')}`
@@ -61,7 +62,7 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
     }
     if (!(await promoteWorkerVersion(client, version, known))) {
       throw new ClientError(
-        EXIT.refused,
+        'refused',
         `Cannot promote version "${version}": none of its Temporal workers is running`,
         {
           expectation: 'a running Temporal worker of this version, and no concurrent promotion',

@@ -1,24 +1,14 @@
 /** `zonewright service`: the commands that change a zone's services. The read-only ones are in `inspect.ts`. */
+import { ClientError } from '../../../connections/errors.ts';
 import type { CliCommand } from '../shared/command.ts';
-import type { ApplyServicesOptions } from '../../../planning/operations/apply-services.ts';
-import type { RollFlags } from '../../../planning/services/roll-options.ts';
-import type { RollingUpdateOptions } from '../../../planning/operations/rolling-service-update.ts';
-import { parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
-import type { OperationRequestBuilder } from '../shared/perform.ts';
+import { parseDuration, parseDurationOrZero, asText } from '../shared/operation-options.ts';
 import { addReadOnlyServiceCommands } from './inspect.ts';
-import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
+import {
+  setPrintPlanAction,
+  setStartOperationAction,
+  type InputAdapter,
+} from '../shared/operation-command.ts';
 import { parseCount, parseCountOrPercent } from '../shared/numbers.ts';
-
-const apply: OperationRequestBuilder<[file: string, options: ApplyServicesOptions]> = async (
-  sources,
-  file,
-  options,
-) =>
-  (await import('../../../planning/operations/apply-services.ts')).prepareApplyServices(
-    sources,
-    file,
-    options,
-  );
 
 const withRollOptions = (command: CliCommand): CliCommand =>
   command
@@ -30,15 +20,26 @@ const withRollOptions = (command: CliCommand): CliCommand =>
     .option(
       '--soak <duration>',
       `how long new instances must stay healthy before the old ones are deleted (default: "soak_seconds" in the service's strategy, or 10s)`,
-      parseDurationOrZero,
+      asText(parseDurationOrZero),
     )
-    .option('--give-up <duration>', 'timeout for each wait in the rollout (default: 10m)', parseDuration);
+    .option(
+      '--give-up <duration>',
+      'timeout for each wait in the rollout (default: 10m)',
+      asText(parseDuration),
+    );
 
 const withApplyOptions = (command: CliCommand): CliCommand =>
   withRollOptions(command.argument('<file>', 'services file'))
     .option('--zone <zone>', 'zone name (default: the only active zone)')
     .option('--only <service...>', 'change only these services')
     .option('--prune', 'also remove services that are not in the file');
+
+const requireImageOrFile: InputAdapter = ({ service, image, file }) => {
+  if ((image ?? file) !== undefined) return {};
+  throw new ClientError('usage', `Cannot roll "${String(service)}": no image or file is specified`, {
+    expectation: '--image or --file; use "service restart" to replace instances without a change',
+  });
+};
 
 export function addServiceCommands(program: CliCommand): void {
   const service = program.command('service').description('deploy, roll, scale and inspect services');
@@ -57,7 +58,6 @@ export function addServiceCommands(program: CliCommand): void {
     withApplyOptions(service.command('plan'))
       .description('preview what "service apply" would change')
       .example('service plan services.yml --zone zone03'),
-    apply,
   );
 
   setStartOperationAction(
@@ -69,10 +69,8 @@ export function addServiceCommands(program: CliCommand): void {
         'service apply services.yml --zone zone03 --prune',
         'Also remove services that are not in the file',
       ),
-    apply,
   );
 
-  const changes = () => import('../../../planning/operations/rolling-service-update.ts');
   setStartOperationAction(
     'RollingServiceUpdate',
     rollCommand('roll')
@@ -84,8 +82,7 @@ export function addServiceCommands(program: CliCommand): void {
       .description('roll a service to a new version without dropping requests')
       .example('service roll zone03 web --image nginx:1.29 --batch 25%')
       .example('service roll zone03 web --file services.yml'),
-    async (sources, zone: string, name: string, options: RollingUpdateOptions) =>
-      (await changes()).prepareRollingUpdate(sources, zone, name, options),
+    requireImageOrFile,
   );
 
   setStartOperationAction(
@@ -93,8 +90,7 @@ export function addServiceCommands(program: CliCommand): void {
     rollCommand('restart')
       .description("replace a service's instances with new ones of the same version")
       .example('service restart zone03 web'),
-    async (sources, zone: string, name: string, options: RollFlags) =>
-      (await changes()).prepareServiceRestart(sources, zone, name, options),
+    () => ({ restart: true }),
   );
 
   setStartOperationAction(
@@ -103,8 +99,7 @@ export function addServiceCommands(program: CliCommand): void {
       .argument('<instances>', 'number of service instances, or "all" for one on each eligible worker node')
       .description("change a service's number of instances without restarting those that remain")
       .example('service scale zone03 web 8'),
-    async (sources, zone: string, name: string, count: string, options: RollFlags) =>
-      (await changes()).prepareServiceScale(sources, zone, name, count, options),
+    ({ instances }) => (/^\d+$/.test(String(instances)) ? { instances: Number(instances) } : {}),
   );
 
   setStartOperationAction(
@@ -118,8 +113,7 @@ export function addServiceCommands(program: CliCommand): void {
       .description('roll a service back to an earlier revision')
       .example('service rollback zone03 web')
       .example('service rollback zone03 web --to 3'),
-    async (sources, zone: string, name: string, options: RollFlags & { readonly to?: number }) =>
-      (await changes()).prepareServiceRollback(sources, zone, name, options),
+    () => ({ rollback: true }),
   );
 
   setStartOperationAction(
@@ -127,13 +121,7 @@ export function addServiceCommands(program: CliCommand): void {
     serviceCommand('rm')
       .description('stop and remove a service; "service rollback" restores it')
       .example('service rm zone03 web'),
-    async (sources, zone: string, name: string, options: RollFlags) =>
-      (await import('../../../planning/operations/apply-services.ts')).prepareServiceRemoval(
-        sources,
-        zone,
-        name,
-        options,
-      ),
+    ({ service: remove }) => ({ remove }),
   );
 
   addReadOnlyServiceCommands(service);

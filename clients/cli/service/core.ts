@@ -1,7 +1,7 @@
 /** `zonewright service core`: prints a zone's built-in services in the format of `services.yml`. */
 import { stringify } from 'yaml';
 import { loadContext } from '../../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import { coreServices } from '../../../domain/services/spec/core.ts';
 import type { Output } from '../../terminal/output.ts';
 import { findZone } from '../../../planning/zones/find-zone.ts';
@@ -10,7 +10,7 @@ export async function printCoreServices(output: Output, name: string): Promise<v
   const { zone, spec, facts } = await findZone(name, loadContext());
   if (facts === undefined)
     throw new ClientError(
-      EXIT.refused,
+      'refused',
       `Cannot list the built-in services of "${zone}": an older zonewright version created the zone and did not record its settings`,
     );
   const services = coreServices(spec, facts);

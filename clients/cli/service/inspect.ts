@@ -1,4 +1,6 @@
 /** The read-only commands of `zonewright service`. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { displayedSpecDifferences } from '../../../domain/services/plan/difference.ts';
@@ -7,7 +9,6 @@ import { formatServiceInstanceRange } from '../../../domain/services/state/insta
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
 import { addServiceLogsCommand } from '../logs/commands.ts';
 

@@ -1,7 +1,8 @@
 /** `zonewright pki`: the command group, and the commands that read Promenade's PKICatalog format. */
 import { Option } from 'commander';
+import { formatTable } from '../../../planning/text/table.ts';
 import type { IssuedEntry, IssueOptions } from '../../pki-catalog/issue.ts';
-import { commandAction, formatTable, type Output } from '../../terminal/output.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { addZoneKeyCommands } from '../pki/commands.ts';
 

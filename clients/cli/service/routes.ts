@@ -8,9 +8,10 @@ import type {
   ServiceRoute,
 } from '../../../domain/discovery/values.ts';
 import { readZoneState } from '../../../planning/services/zone-state.ts';
-import { formatTable, type Output } from '../../terminal/output.ts';
+import { formatTable } from '../../../planning/text/table.ts';
 import { queryServiceDiscoveryState } from '../../../planning/zones/inspect.ts';
 import { routeWeights } from '../../../domain/discovery/layout.ts';
+import type { Output } from '../../terminal/output.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>
   withTemporal(async ({ client, context }) => {
@@ -18,7 +19,7 @@ export const printRoutes = (output: Output, name: string | undefined): Promise<E
     const found = await queryServiceDiscoveryState(client, zone);
     if (found === undefined) {
       throw new ClientError(
-        EXIT.failed,
+        'failed',
         `Cannot inspect ${domain}: the zone's Temporal worker is not responding`,
         {
           expectation: `a running border; "zonewright node list ${zone}" shows the state of the machines`,

@@ -1,6 +1,7 @@
 /** `zonewright secret`: manages encrypted values that services receive as files. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
 
 const NAME = 'secret name, as listed under "secrets" in a service';

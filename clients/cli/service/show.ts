@@ -6,9 +6,10 @@ import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { secretMountPath } from '../../../domain/services/spec/secrets.ts';
 import { serviceUrls } from '../../../domain/services/state/urls.ts';
 import { requireService, readZoneState } from '../../../planning/services/zone-state.ts';
-import { formatTable, type Output } from '../../terminal/output.ts';
+import { formatTable } from '../../../planning/text/table.ts';
 import { queryServiceInstances } from '../../../planning/zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
+import type { Output } from '../../terminal/output.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);

@@ -8,10 +8,11 @@ import { workerRolesFor } from '../../../domain/aws/worker-roles.ts';
 import { payloadKmsKeysOf } from '../../../domain/payload-encryption.ts';
 import { zoneFileLines } from '../../../domain/resources/dns-records.ts';
 import { delegationRecord } from '../../../domain/zone/dns/delegation.ts';
+import { formatTable } from '../../../planning/text/table.ts';
 import type { ChangeSet } from '../../setup/change-set.ts';
 import type { AccountSetup } from '../../setup/account.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { formatTable, type Output } from '../../terminal/output.ts';
+import type { Output } from '../../terminal/output.ts';
 
 export interface AwsSetupOptions {
   readonly trust?: readonly string[];

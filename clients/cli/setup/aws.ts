@@ -1,6 +1,6 @@
 /** `zonewright aws`: sets up an AWS account and prints the IAM policies. */
 import { Option } from 'commander';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { ALL_WORKER_ROLES, iamPolicyNamesFor, type IamPolicyName } from '../../../domain/aws/worker-roles.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
@@ -57,7 +57,7 @@ async function policy(output: Output, { host }: { readonly host?: IamPolicyName 
   const names = iamPolicyNamesFor(payloadKmsKeys);
   if (host !== undefined && !names.includes(host))
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `The "${host}" worker needs no IAM policy: context "${context.name}" has no payload key in KMS`,
     );
   const { Account: accountId = '' } = await withAws(context, ({ sts }) =>

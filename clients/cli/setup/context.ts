@@ -1,6 +1,7 @@
 /** `zonewright context`: selects the Temporal server, AWS account and zone store that other commands use. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { formatTable, commandAction } from '../../terminal/output.ts';
 
 export function addContextCommands(program: CliCommand): void {
   const context = program.command('context').description('select the Temporal server and AWS account to use');

@@ -1,9 +1,10 @@
 /** `zonewright doctor`: checks an environment's prerequisites without changing anything. */
 import { Option } from 'commander';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { ALL_WORKER_ROLES, workerRolesFor, type WorkerRole } from '../../../domain/aws/worker-roles.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 
 export function addDoctorCommand(program: CliCommand): void {
   program

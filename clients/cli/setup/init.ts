@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import type { Project } from '../../project/create-project.ts';
 import type { ProjectOptions } from '../../project/settings.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
@@ -103,7 +103,7 @@ async function askForMissing(output: Output, options: InitOptions): Promise<Reco
   if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) {
     const flags = missing.map((option) => `--${option}`).join(' and ');
     throw new ClientError(
-      EXIT.usage,
+      'usage',
       `Cannot create a project: specify ${flags}, because zonewright cannot prompt without a terminal or with --json`,
       {
         expectation:
@@ -123,7 +123,7 @@ async function askForMissing(output: Output, options: InitOptions): Promise<Reco
         terminal.setPrompt(QUESTIONS[option]);
         terminal.prompt();
         const line = await lines.next();
-        if (line.done === true) throw new ClientError(EXIT.refused, 'Cancelled: no file was created');
+        if (line.done === true) throw new ClientError('refused', 'Cancelled: no file was created');
         answers[option] = line.value.trim();
         const [issue] = projectOptionIssues({ [option]: answers[option] });
         if (issue === undefined) break;

@@ -1,7 +1,8 @@
 /** `zonewright toolchain`: installs the pinned programs that the sandbox and the tests use. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
-import { formatTable, commandAction } from '../../terminal/output.ts';
+import { ClientError } from '../../../connections/errors.ts';
 
 export function addToolchainCommands(program: CliCommand): void {
   const toolchain = program
@@ -54,7 +55,7 @@ async function toolNames(requested: readonly string[]) {
   if (unknown !== undefined) {
     const { nearestWord } = await import('../../../domain/text/spelling.ts');
     const near = nearestWord(unknown, known);
-    throw new ClientError(EXIT.usage, `Cannot install "${unknown}": there is no such tool`, {
+    throw new ClientError('usage', `Cannot install "${unknown}": there is no such tool`, {
       expectation: near === undefined ? `any of ${known.join(', ')}` : `did you mean "${near}"?`,
     });
   }

@@ -11,19 +11,52 @@ type StartedTypes = OperationType | readonly OperationType[];
 
 const definitions = new WeakMap<CliCommand, Pick<OperationCommand, 'types' | 'isPlanOnly' | 'prepare'>>();
 
-/** Makes a command start the operation that `prepare` builds, and adds the common options such as `--plan`. */
-export const setStartOperationAction = <A extends readonly unknown[]>(
-  types: StartedTypes,
-  command: CliCommand,
-  prepare: OperationRequestBuilder<A>,
-): CliCommand => setAction(types, withStartOptions(command), prepare, false);
+/** A command's options, and its arguments by name. */
+type Given = Readonly<Record<string, unknown>>;
 
-/** Makes a command print the plan of the operation that `prepare` builds, without starting it. */
-export const setPrintPlanAction = <A extends readonly unknown[]>(
+/** Returns the keys of the short input that the command does not name alike, and the `type` if it has several. */
+export type InputAdapter = (given: Given) => Given & { readonly type?: OperationType };
+
+/** Makes a command start an operation, and adds the common options such as `--plan`. */
+export const setStartOperationAction = (
   types: StartedTypes,
   command: CliCommand,
+  adapt?: InputAdapter,
+): CliCommand => setAction(types, withStartOptions(command), fromShortInput(types, command, adapt), false);
+
+/** Makes a command print an operation's plan, without starting it. */
+export const setPrintPlanAction = (
+  types: StartedTypes,
+  command: CliCommand,
+  adapt?: InputAdapter,
+): CliCommand => setAction(types, command, fromShortInput(types, command, adapt), true);
+
+/** For a command that starts an operation and also writes a script for a host, which no short input can ask for. */
+export const setHostScriptAction = <A extends readonly unknown[]>(
+  type: OperationType,
+  command: CliCommand,
   prepare: OperationRequestBuilder<A>,
-): CliCommand => setAction(types, command, prepare, true);
+): CliCommand => setAction(type, withStartOptions(command), prepare, false);
+
+const fromShortInput =
+  (types: StartedTypes, command: CliCommand, adapt?: InputAdapter): OperationRequestBuilder<unknown[]> =>
+  async (sources, ...args) => {
+    const named = command.registeredArguments.map((argument, at) => [argument.name(), args[at]] as const);
+    const options = args.at(-1) as Given;
+    const given = { ...options, ...Object.fromEntries(named) };
+    const { type = [types].flat()[0] as OperationType, ...adapted } = adapt?.(given) ?? {};
+    const { operations } = await import('../../../domain/operations.ts');
+    const { planOperations } = await import('../../../planning/plan-operation.ts');
+    const { cadenceFromOptions } = await import('../../schedules/cadence-options.ts');
+    const input = Object.entries({ ...given, ...adapted }).filter(
+      ([key]) => key in operations[type].shortInput.shape,
+    );
+    return planOperations(sources, type, Object.fromEntries(input), {
+      what: 'the command',
+      cadence: cadenceFromOptions(options),
+      count: options['count'] as number | undefined,
+    });
+  };
 
 function setAction<A extends readonly unknown[]>(
   types: StartedTypes,

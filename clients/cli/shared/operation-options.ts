@@ -59,5 +59,13 @@ export function parseDuration(text: string): number {
 export const parseDurationOrZero = (text: string): number =>
   parseDurationOrZeroMs(text) ?? parseDuration(text);
 
+/** Checks an option with `parse` but keeps its text, which is what a short input takes. */
+export const asText =
+  (parse: (text: string) => unknown) =>
+  (text: string): string => {
+    parse(text);
+    return text;
+  };
+
 /** Parses `--since` for logs, capped at 50 years because journalctl rejects times before 1970. */
 export const parseLogsSinceOption = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);

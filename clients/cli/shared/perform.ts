@@ -35,8 +35,12 @@ export async function performOperation(
     const invocation: CliInvocation = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();
     const [only, ...others] = requests;
-    if (options.svg && only?.picture) {
-      output.result({ ...only.document, format: 'plan/1' }, only.picture());
+    if (options.svg && only?.drawing) {
+      const { drawPlan } = await import('../../pictures/plan.ts');
+      output.result(
+        { ...only.document, format: 'plan/1' },
+        drawPlan(only.drawing.spec, only.drawing.machines),
+      );
       return EXIT.done;
     }
     if (options.plan === true) return showPlans(output, requests);

@@ -55,7 +55,13 @@ export async function startAndFollowOperation<T extends OperationType>(
   const session = { client: await sources.temporal(), context: sources.context };
   const { startRequest } = await import('../../library/start-request.ts');
   const { followOperation } = await import('./follow.ts');
-  const operation = await startRequest<OperationResult<T>>(session, request, asker);
+  const operation = await startRequest<OperationResult<T>>(
+    session,
+    request,
+    asker,
+    undefined,
+    sources.progress,
+  );
   if (options.log !== true) return followOperation(operation, options, output.presenter);
   const ended = new AbortController();
   const logging = followLogs(sources, request, ended.signal).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 /** `zonewright help [command...]`: the same as `<command> --help`. */
 import type { CliCommand } from '../shared/command.ts';
-import { ClientError, EXIT } from '../../../connections/errors.ts';
+import { ClientError } from '../../../connections/errors.ts';
 import { commandAction } from '../../terminal/output.ts';
 
 export function addHelpCommand(program: CliCommand): void {
@@ -16,7 +16,7 @@ function find(command: CliCommand, [word, ...rest]: readonly string[]): CliComma
   if (word === undefined) return command;
   const found = command.commands.find((one) => one.name() === word);
   if (found !== undefined) return find(found, rest);
-  throw new ClientError(EXIT.usage, `Unknown command "${word}"`, {
+  throw new ClientError('usage', `Unknown command "${word}"`, {
     expectation:
       command
         .createHelp()

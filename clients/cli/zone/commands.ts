@@ -1,15 +1,18 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { HostScriptOptions } from '../../hosts/host-script.ts';
-import type { UpdateOptions } from '../../../planning/operations/update-zone.ts';
-import type { UpgradeOptions } from '../../../planning/operations/upgrade-zone.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
 import { addZoneAuditCommand } from './audit.ts';
 import { parsePercent } from '../shared/numbers.ts';
-import { bootLogOption, parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
-import type { OperationRequestBuilder } from '../shared/perform.ts';
-import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
+import { bootLogOption, parseDuration, parseDurationOrZero, asText } from '../shared/operation-options.ts';
+import {
+  setPrintPlanAction,
+  setStartOperationAction,
+  setHostScriptAction,
+  type InputAdapter,
+} from '../shared/operation-command.ts';
 import { addAccessCommands } from './access.ts';
 import { addHealthCommands } from './health.ts';
 import type { ZoneShowOptions } from './show.ts';
@@ -25,18 +28,9 @@ const FROM_BACKUP = [
 export function addZoneCommands(program: CliCommand): void {
   const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
 
-  const create: OperationRequestBuilder<[file: string, options: { readonly fromBackup?: string }]> = async (
-    sources,
-    file,
-    { fromBackup },
-  ) =>
-    fromBackup === undefined
-      ? (await import('../../../planning/operations/create-zone.ts')).prepareCreateZone(sources, file)
-      : (await import('../../../planning/operations/recover-zone.ts')).prepareRecoverZone(
-          sources,
-          file,
-          fromBackup,
-        );
+  const create: InputAdapter = ({ fromBackup }) => ({
+    type: fromBackup === undefined ? 'CreateZone' : 'RecoverZone',
+  });
 
   setPrintPlanAction(
     CREATE_TYPES,
@@ -67,7 +61,7 @@ export function addZoneCommands(program: CliCommand): void {
     create,
   );
 
-  setStartOperationAction(
+  setHostScriptAction(
     'CreateZone',
     zone
       .command('genesis-script')
@@ -131,8 +125,6 @@ export function addZoneCommands(program: CliCommand): void {
       .example('zone update zone.yaml --plan', 'Preview the changes')
       .example('zone update zone.yaml --image', 'Apply the changes and move to a new image')
       .example('zone update zone.yaml --zone-proxy', 'Follow the zone proxy to a new address or CA'),
-    async (sources, file: string, options: UpdateOptions) =>
-      (await import('../../../planning/operations/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
 
   setStartOperationAction(
@@ -142,8 +134,6 @@ export function addZoneCommands(program: CliCommand): void {
       .argument('<zone>', 'zone name')
       .description('destroy a zone and verify that none of its resources remain')
       .example('zone destroy zone03'),
-    async (sources, name: string) =>
-      (await import('../../../planning/operations/destroy-zone.ts')).prepareDestroyZone(sources, name),
   );
 
   setStartOperationAction(
@@ -163,12 +153,6 @@ export function addZoneCommands(program: CliCommand): void {
       .description("point the environment's DNS records at a zone")
       .example('zone promote zone04 --share 10', 'Send 10% of the traffic to zone04')
       .example('zone promote zone04', 'Send all traffic to zone04'),
-    async (sources, name: string, options: { readonly withdraw?: boolean; readonly share?: number }) =>
-      (await import('../../../planning/operations/promote-zone.ts')).preparePromoteZone(
-        sources,
-        name,
-        options,
-      ),
   );
 
   setStartOperationAction(
@@ -178,8 +162,6 @@ export function addZoneCommands(program: CliCommand): void {
       .argument('<zone>', 'zone name')
       .description('delete a zone whose zone manifest is lost, finding its AWS resources by their tags')
       .example('zone wipe zone03 --plan', 'List what would be deleted'),
-    async (sources, name: string) =>
-      (await import('../../../planning/operations/wipe-zone.ts')).prepareWipeZone(sources, name),
   );
   addDelegationCommand(zone);
   addUpgradeCommand(zone);
@@ -200,8 +182,6 @@ const addAdoptCommand = (zone: CliCommand): CliCommand =>
       .option('--remove', "also delete resources that have the zone's tags but are not in a zone manifest")
       .description("take over an existing zone after Temporal's data was lost or replaced")
       .example('zone adopt zone03 --plan', 'Show what remains of the zone'),
-    async (sources, name: string, options: { readonly remove?: true }) =>
-      (await import('../../../planning/operations/adopt-zone.ts')).prepareAdoptZone(sources, name, options),
   );
 
 function addUpgradeCommand(zone: CliCommand): void {
@@ -218,7 +198,7 @@ function addUpgradeCommand(zone: CliCommand): void {
       .option(
         '--soak <duration>',
         'how long the new zone must serve traffic before the old one can be destroyed (default: 10m)',
-        parseDurationOrZero,
+        asText(parseDurationOrZero),
       )
       .option(
         '--lose-volumes',
@@ -230,12 +210,6 @@ function addUpgradeCommand(zone: CliCommand): void {
         'replace a zone with a new one (blue/green); aborting rolls back, unless destruction of the old zone has begun',
       )
       .example('zone upgrade zone03 --file zone04.yaml --soak 1h'),
-    async (sources, name: string, options: UpgradeOptions) =>
-      (await import('../../../planning/operations/upgrade-zone.ts')).prepareUpgradeZone(
-        sources,
-        name,
-        options,
-      ),
   );
 }
 

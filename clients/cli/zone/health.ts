@@ -1,9 +1,10 @@
 /** `zonewright zone health` and `zone drift`: check that a zone works and still matches its manifest. */
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { expiryProblems } from '../../../domain/pki/expiry.ts';
 import type { MachineZonewrightVersion } from '../../../domain/zone/state/releases.ts';
-import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 import { etcdWarnings } from '../../../domain/etcd/upkeep.ts';
@@ -31,8 +32,6 @@ export function addHealthCommands(zone: CliCommand): void {
       .description("report differences between a zone's AWS resources and its zone manifest")
       .example('zone drift zone03')
       .example('zone drift zone03 --every 24h', 'Check once a day'),
-    async (sources, name: string) =>
-      (await import('../../../planning/operations/check-drift.ts')).prepareCheckDrift(sources, name),
   );
 }
 
@@ -113,7 +112,7 @@ async function unreachableError(
     ? `a newer border: run "${zoneMigrationCommandLine(zone)}"`
     : 'a border that is running';
   const message = [`Cannot inspect ${domain}: ${reason}${running}`, ...expired].join('; ');
-  return new ClientError(EXIT.failed, message, {
+  return new ClientError('failed', message, {
     expectation: `${expected}; "zonewright zone show ${zone}" shows what is known without the border`,
   });
 }

@@ -1,6 +1,5 @@
 /** `zonewright migrate`: updates a zone that an earlier release created. */
 import type { CliCommand } from '../shared/command.ts';
-import type { MigrateOptions } from '../../../planning/operations/migrate-zone.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addMigrateCommand(program: CliCommand): void {
@@ -19,11 +18,5 @@ export function addMigrateCommand(program: CliCommand): void {
       )
       .description("update a zone's CAs, schedules and borders after upgrading zonewright")
       .example('migrate zone03 --plan', 'Preview the migration'),
-    async (sources, zone: string, options: MigrateOptions) =>
-      (await import('../../../planning/operations/migrate-zone.ts')).prepareMigrateZone(
-        sources,
-        zone,
-        options,
-      ),
   );
 }

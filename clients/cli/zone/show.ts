@@ -2,8 +2,9 @@
 import { withAws } from '../../../connections/aws.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import { formatTable } from '../../../planning/text/table.ts';
 import { readZoneOverview } from '../../overview/zone.ts';
-import { formatTable, type Output } from '../../terminal/output.ts';
+import type { Output } from '../../terminal/output.ts';
 import { formatZoneOverview } from '../../terminal/zone.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
 import { readEnvironmentRecord } from '../../../planning/zones/environment.ts';
