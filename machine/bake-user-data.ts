@@ -1,7 +1,5 @@
 import { bakePrefix, recipeArchiveKey } from '../domain/image/archive.ts';
-import { BAKE_PY } from './python/bake.ts';
-import { SESSION_PY } from './python/session.ts';
-import { STORE_PY } from './python/store.ts';
+import { pythonProgram } from './python.ts';
 import { compactPython, onceAfterCloudInit, renderCloudConfig } from './user-data.ts';
 
 export interface BakeParameters {
@@ -25,7 +23,7 @@ export function bakeUserData(parameters: BakeParameters): string {
   const { bakeId, attempt, region, bucket, digest, archiveSha256, upgrade } = parameters;
   return renderCloudConfig(
     `bake "${bakeId}"`,
-    onceAfterCloudInit('bake', compactPython(STORE_PY, SESSION_PY, BAKE_PY), {
+    onceAfterCloudInit('bake', compactPython(pythonProgram('store', 'session', 'install', 'bake')), {
       bakeId,
       region,
       bucket,

@@ -1,7 +1,5 @@
 import { bootTestPrefix } from '../domain/image/archive.ts';
-import { BOOT_TEST_PY } from './python/boot-test.ts';
-import { SESSION_PY } from './python/session.ts';
-import { STORE_PY } from './python/store.ts';
+import { pythonProgram } from './python.ts';
 import { compactPython, onceAfterCloudInit, renderCloudConfig } from './user-data.ts';
 
 export interface BootTestParameters {
@@ -19,7 +17,7 @@ export interface BootTestParameters {
 export function bootTestUserData({ bakeId, region, bucket, digest }: BootTestParameters): string {
   return renderCloudConfig(
     `boot test of "${bakeId}"`,
-    onceAfterCloudInit('boot-test', compactPython(STORE_PY, SESSION_PY, BOOT_TEST_PY), {
+    onceAfterCloudInit('boot-test', compactPython(pythonProgram('store', 'session', 'boot-test')), {
       region,
       bucket,
       digest,

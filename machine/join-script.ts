@@ -4,9 +4,7 @@ import { authorityProfile } from '../domain/pki/authorities.ts';
 import { NODE_CREDENTIALS_DIR } from '../domain/services/spec/credentials.ts';
 import { NODE_SECRETS_DIR } from '../domain/services/spec/secrets.ts';
 import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
-import { INSTALL_PY } from './python/install.ts';
-import { JOIN_HOST_PY } from './python/join-host.ts';
-import { SESSION_PY } from './python/session.ts';
+import { pythonProgram } from './python.ts';
 
 /** File name of the recipe archive, which the join script expects in its own folder. */
 export const RECIPE_ARCHIVE_NAME = 'recipe.tar.gz';
@@ -77,9 +75,7 @@ export function renderJoinScript({ hosts, architecture, expiresAt, ...given }: J
     'import json, os',
     // A Python triple-quoted string is safe here, because this JSON never has three quotes in a row.
     `PARAMS = json.loads(r"""${JSON.stringify(parameters, undefined, 1)}""")`,
-    SESSION_PY,
-    INSTALL_PY,
-    JOIN_HOST_PY,
+    pythonProgram('session', 'install', 'join-host'),
   ].join('\n');
 }
 

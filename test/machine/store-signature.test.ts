@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { Sha256 } from '@aws-crypto/sha256-js';
 import { SignatureV4 } from '@smithy/signature-v4';
-import { STORE_PY } from '../../machine/python/store.ts';
+import { pythonProgram } from '../../machine/python.ts';
 
 const SESSION = {
   accessKeyId: 'ASIAEXAMPLE',
@@ -41,7 +41,7 @@ async function captureRequest(
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const python = spawn('python3', ['-c', `${STORE_PY}\n${program}`], {
+  const python = spawn('python3', ['-c', `${pythonProgram('store')}\n${program}`], {
     stdio: ['ignore', 'inherit', 'inherit'],
     env: { PATH: process.env['PATH'], AWS_ENDPOINT_URL: url, AWS_EC2_METADATA_SERVICE_ENDPOINT: url },
   });

@@ -8,9 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { INSTALL_PY } from '../../machine/python/install.ts';
-import { SESSION_PY } from '../../machine/python/session.ts';
-import { STORE_PY } from '../../machine/python/store.ts';
+import { pythonProgram } from '../../machine/python.ts';
 import { loopDevicesInFolder } from '../../sandbox/machines/loop-devices.ts';
 import { instancesWithCgroups } from '../../sandbox/machines/cgroups.ts';
 import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
@@ -105,7 +103,13 @@ describe('machines', AS_ROOT, () => {
     await runInMachine(home, 'i-a', 'sh', '-ec', recipe);
     const install = `session, archive = Session(None, None, None), "/srv/recipe.tar.gz"
 install(session, archive, unpack(session, archive))`;
-    await runInMachine(home, 'i-a', 'python3', '-c', [STORE_PY, SESSION_PY, INSTALL_PY, install].join('\n'));
+    await runInMachine(
+      home,
+      'i-a',
+      'python3',
+      '-c',
+      `${pythonProgram('store', 'session', 'install')}\n${install}`,
+    );
     assert.equal(await runInMachine(home, 'i-a', 'cat', '/srv/installed'), 'installed\n');
   });
 

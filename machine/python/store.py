@@ -1,5 +1,3 @@
-/** Python clients for the zone store and the instance metadata service. */
-export const STORE_PY = String.raw`
 # The zone store for machines that have nothing but python3: S3 by path, signed with the instance role's credentials.
 import datetime, hashlib, hmac, http.client, json, os, time, urllib.error, urllib.parse, urllib.request
 
@@ -95,4 +93,3 @@ def retried(seconds, work):
             print("will try again in %ds: %s" % (pause, error), flush=True)
             time.sleep(pause)
             pause = min(pause * 2, 15)
-`;

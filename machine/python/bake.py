@@ -1,11 +1,5 @@
-import { CLEANED_PATHS } from '../../domain/image/cleanup-paths.ts';
-import { INSTALL_PY } from './install.ts';
-
-/** Python source that installs a recipe on an image builder. It must be concatenated after `SESSION_PY`. */
-export const BAKE_PY = String.raw`
 # Makes a builder into what its recipe says, cleans it and powers it off.
-${INSTALL_PY}
-GONE = ${JSON.stringify(CLEANED_PATHS)}
+GONE = "@CLEANED_PATHS@"
 
 
 def clean(session):
@@ -77,4 +71,3 @@ def main(params):
 
 if __name__ == "__main__":
     main(json.loads(pathlib.Path(sys.argv[1]).read_text()))
-`;

@@ -1,5 +1,3 @@
-/** Python source that joins a non-EC2 host. It must be concatenated after `INSTALL_PY` and a definition of `PARAMS`. */
-export const JOIN_HOST_PY = String.raw`
 import hashlib, http.client, json, platform, secrets, socket, ssl, time
 
 CONFIG = pathlib.Path(ROOT + PARAMS["configPath"])
@@ -168,4 +166,3 @@ if __name__ == "__main__":
         {"join": join, "leave": leave}[verb](Session(None, None, None))
     except RuntimeError as error:
         sys.exit("Cannot %s %s: %s" % (verb, PARAMS["config"]["domain"], error))
-`;

@@ -1,5 +1,3 @@
-/** Python source that runs a job, uploads its log and result, and powers off. Concatenate it after `STORE_PY`. */
-export const SESSION_PY = String.raw`
 # A run on a machine that tells what it does as it goes and leaves one result, whatever happens.
 import subprocess, sys, threading, traceback
 
@@ -91,4 +89,3 @@ class Session:
         except Exception as error:
             print("cannot leave the result: %s" % error, flush=True)
         subprocess.run(os.environ.get("ZONEWRIGHT_POWER_OFF", "systemctl poweroff --no-block").split())
-`;

@@ -1,11 +1,7 @@
-import { INSTALL_FOLDER } from '../../domain/image/cleanup-paths.ts';
-
-/** Python source that installs a recipe on an image builder or a host. It must be concatenated after `SESSION_PY`. */
-export const INSTALL_PY = String.raw`
 import glob, pathlib, shutil, tarfile
 
 ROOT = os.environ.get("ZONEWRIGHT_BAKE_ROOT", "")  # another root, for trying this without a machine
-WORK = pathlib.Path(ROOT + "${INSTALL_FOLDER}")
+WORK = pathlib.Path(ROOT + "@INSTALL_FOLDER@")
 
 
 def sha256_of(path):
@@ -113,4 +109,3 @@ def install(session, archive, placed, packages=()):
         session.run(str(WORK / "install.sh"), cwd=str(WORK))
     shutil.rmtree(WORK, ignore_errors=True)
     return recipe
-`;

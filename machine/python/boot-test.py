@@ -1,5 +1,3 @@
-/** Python source that tests an instance booted from a new image. It must be concatenated after `SESSION_PY`. */
-export const BOOT_TEST_PY = String.raw`
 # Tries a machine booted from a new image: what its recipe promises, and that nothing of the builder is left.
 import pathlib
 
@@ -100,4 +98,3 @@ def main(params):
 
 if __name__ == "__main__":
     main(json.loads(pathlib.Path(sys.argv[1]).read_text()))
-`;
