@@ -4,22 +4,19 @@ import {
   createPublicKey,
   generateKeyPairSync,
   randomBytes,
-  sign,
   X509Certificate,
 } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname } from 'node:path';
-import forge from 'node-forge';
 import { DAY, HOUR } from '../domain/durations.ts';
 import { ClientError, EXIT } from './errors.ts';
 import { hostOfAddress } from './served-certificate.ts';
+import * as x509 from './x509.ts';
 
 const CA_DAYS = 7_300;
 const CERTIFICATE_DAYS = 90;
-const CA_NAME = [{ name: 'commonName', value: 'zonewright zone proxy CA' }];
-/** The types of subject alternative names (RFC 5280, 4.2.1.6). */
-const ALT_NAME_TYPES = { dns: 2, ip: 7 } as const;
+const CA_NAME = 'zonewright zone proxy CA';
 
 export interface ProxyCertificateFiles {
   /** The host:port at which borders reach the proxy. The certificate names its host. */
@@ -77,7 +74,7 @@ function ensureCa({ caFile, caKeyFile }: ProxyCertificateFiles, now: number): Pr
     throw new ClientError(EXIT.usage, `Cannot use the CA "${caFile}": "${caKeyFile}" is not its key`, {
       expectation,
     });
-  if (current !== undefined && current.subject !== `CN=${CA_NAME[0]?.value}`)
+  if (current !== undefined && current.subject !== `CN=${CA_NAME}`)
     throw new ClientError(EXIT.usage, `Cannot use the CA "${caFile}": zonewright did not create it`, {
       expectation: 'no "zoneProxy.caKeyFile" if another CA issues the certificate of the zone proxy',
     });
@@ -103,65 +100,39 @@ function needsRenewal({ validFrom, validTo }: X509Certificate, now: number): boo
 }
 
 const generateKey = (): string =>
-  generateKeyPairSync('rsa', {
-    modulusLength: 2048,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-  }).privateKey;
+  x509.privateKeyPem(generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey);
+
+/** Backdated for machines whose clock is behind. */
+const validity = (days: number, now: number): Pick<x509.CertificateContents, 'notBefore' | 'notAfter'> => ({
+  notBefore: now - HOUR,
+  notAfter: now + days * DAY,
+});
 
 function signCaCertificate(keyPem: string, now: number): string {
-  const certificate = unsignedCertificate(keyPem, CA_DAYS, now);
-  certificate.setSubject(CA_NAME);
-  certificate.setExtensions([
-    { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: 0 },
-    { name: 'keyUsage', critical: true, keyCertSign: true, cRLSign: true },
-    { name: 'subjectKeyIdentifier' },
-  ]);
-  return signedPem(certificate, keyPem);
+  const key = createPrivateKey(keyPem);
+  const extensions = x509.authorityExtensions(key, 'sha1');
+  return x509.signCertificate(
+    { subject: x509.printableName(CA_NAME), ...validity(CA_DAYS, now), extensions },
+    key,
+  );
 }
 
 function signServerCertificate(host: string, keyPem: string, ca: ProxyCa, now: number): string {
-  const certificate = unsignedCertificate(keyPem, CERTIFICATE_DAYS, now);
-  const caKeyId = forge.pki.certificateFromPem(ca.certificatePem).generateSubjectKeyIdentifier();
-  const altName = isIP(host)
-    ? { type: ALT_NAME_TYPES.ip, ip: host }
-    : { type: ALT_NAME_TYPES.dns, value: host };
-  certificate.setSubject([{ name: 'commonName', value: 'zonewright zone proxy' }]);
-  certificate.setExtensions([
-    { name: 'basicConstraints', critical: true, cA: false },
-    { name: 'keyUsage', critical: true, digitalSignature: true, keyEncipherment: true },
-    { name: 'extKeyUsage', serverAuth: true },
-    { name: 'subjectAltName', altNames: [altName] },
-    { name: 'authorityKeyIdentifier', keyIdentifier: caKeyId.getBytes() },
-  ]);
-  return signedPem(certificate, ca.keyPem);
-}
-
-function unsignedCertificate(keyPem: string, days: number, now: number): forge.pki.Certificate {
-  const certificate = forge.pki.createCertificate();
-  const publicKeyPem = createPublicKey(keyPem).export({ type: 'spki', format: 'pem' }).toString();
-  certificate.publicKey = forge.pki.publicKeyFromPem(publicKeyPem);
-  certificate.serialNumber = `01${randomBytes(15).toString('hex')}`;
-  // Backdated for machines whose clock is behind.
-  certificate.validity.notBefore = new Date(now - HOUR);
-  certificate.validity.notAfter = new Date(now + days * DAY);
-  certificate.setIssuer(CA_NAME);
-  return certificate;
-}
-
-/** Types `getTBSCertificate`, which node-forge exports but its type definitions omit. */
-const pki = forge.pki as unknown as {
-  getTBSCertificate(certificate: forge.pki.Certificate): forge.asn1.Asn1;
-};
-
-/** Signs with Node's crypto, so that JavaScript never parses the private key. */
-function signedPem(certificate: forge.pki.Certificate, signingKeyPem: string): string {
-  certificate.signatureOid = forge.pki.oids['sha256WithRSAEncryption'] ?? '';
-  certificate.siginfo.algorithmOid = certificate.signatureOid;
-  certificate.tbsCertificate = pki.getTBSCertificate(certificate);
-  const der = Buffer.from(forge.asn1.toDer(certificate.tbsCertificate).getBytes(), 'latin1');
-  certificate.signature = sign('sha256', der, signingKeyPem).toString('latin1');
-  return forge.pki.certificateToPem(certificate).replaceAll('\r\n', '\n');
+  const issuer = new X509Certificate(ca.certificatePem);
+  const contents = {
+    subject: x509.printableName('zonewright zone proxy'),
+    issuer,
+    key: createPublicKey(keyPem),
+    ...validity(CERTIFICATE_DAYS, now),
+    extensions: [
+      x509.basicConstraints('leaf'),
+      x509.keyUsage('digitalSignature', 'keyEncipherment'),
+      x509.extendedKeyUsage('server'),
+      x509.subjectAltName(x509.dnsNameOrAddress(host)),
+      x509.authorityKeyId(issuer),
+    ],
+  };
+  return x509.signCertificate(contents, createPrivateKey(ca.keyPem));
 }
 
 function writeAtomically(path: string, text: string, mode: number): void {

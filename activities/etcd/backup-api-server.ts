@@ -1,5 +1,5 @@
 /** Runs a temporary kube-apiserver on a backup, so that its Kubernetes objects can be read. */
-import { createPublicKey, generateKeyPair } from 'node:crypto';
+import { generateKeyPair, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';
 import { rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Etcd3 } from 'etcd3';
-import forge from 'node-forge';
+import * as x509 from '../../connections/x509.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
@@ -17,8 +17,7 @@ import {
   type KubernetesAccess,
 } from '../cloud/kubernetes/client.ts';
 import { newSerial } from '../pki/authority.ts';
-import { backdatedNotBefore, signCertificate } from '../pki/certificate.ts';
-import { subjectFields } from '../pki/subject.ts';
+import { backdatedNotBefore, validity } from '../pki/certificate.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { reportProgress } from './progress.ts';
 import { Program, scratchEtcdSocket, SnapshotRejected, withRestoredEtcd } from './scratch.ts';
@@ -196,38 +195,29 @@ async function writeFiles({ workDir, encryptionConfiguration }: Launch): Promise
     await writeFile(join(workDir, name), text, { mode: 0o600 });
     return join(workDir, name);
   };
-  const { privateKey } = await promisify(generateKeyPair)('rsa', {
-    modulusLength: 2048,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-  });
+  const { privateKey } = await promisify(generateKeyPair)('rsa', { modulusLength: 2048 });
   return {
     certificate: await write('api.crt', selfSignedCertificate(privateKey)),
-    key: await write('api.key', privateKey),
+    key: await write('api.key', x509.privateKeyPem(privateKey)),
     egress: await write('egress.json', JSON.stringify(egressConfiguration(workDir))),
     encryption: encryptionConfiguration && (await write('encryption.json', encryptionConfiguration)),
   };
 }
 
 /** One certificate serves as the CA, the server and the client, because only this process has its key. */
-function selfSignedCertificate(keyPem: string): string {
-  const subject = { commonName: 'zonewright:backup-reader', organization: 'system:masters' };
-  const publicKey = createPublicKey(keyPem).export({ type: 'spki', format: 'pem' }).toString();
+function selfSignedCertificate(key: KeyObject): string {
   const contents = {
-    subject,
-    issuer: subjectFields(subject),
-    publicKey: forge.pki.publicKeyFromPem(publicKey),
+    subject: x509.distinguishedName('zonewright:backup-reader', ['system:masters']),
     serial: newSerial(),
-    notBefore: backdatedNotBefore(new Date()),
-    lifetimeDays: 7,
+    ...validity(backdatedNotBefore(new Date()), 7),
     extensions: [
-      { name: 'basicConstraints', critical: true, cA: true },
-      { name: 'keyUsage', critical: true, keyCertSign: true, digitalSignature: true, keyEncipherment: true },
-      { name: 'extKeyUsage', serverAuth: true, clientAuth: true },
-      { name: 'subjectAltName', altNames: [{ type: 7, ip: '127.0.0.1' }] },
+      x509.basicConstraints('ca'),
+      x509.keyUsage('keyCertSign', 'digitalSignature', 'keyEncipherment'),
+      x509.extendedKeyUsage('server', 'client'),
+      x509.subjectAltName(x509.ipAddress('127.0.0.1')),
     ],
   };
-  return signCertificate(contents, keyPem);
+  return x509.signCertificate(contents, key);
 }
 
 async function findFreePort(): Promise<number> {

@@ -1,8 +1,13 @@
 import { createHash, generateKeyPair, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
-import forge from 'node-forge';
-import { backdatedNotBefore, signCertificate, type KeyPair } from './certificate.ts';
-import { subjectFields, type CertificateSubject } from './subject.ts';
+import * as x509 from '../../connections/x509.ts';
+import {
+  backdatedNotBefore,
+  subjectName,
+  validity,
+  type CertificateSubject,
+  type KeyPair,
+} from './certificate.ts';
 
 const AUTHORITY_BITS = 3072;
 
@@ -16,28 +21,17 @@ export async function createSelfSignedCa(
   lifetimeDays: number,
   notBefore: Date = backdatedNotBefore(new Date()),
 ): Promise<KeyPair> {
-  const keys = await promisify(generateKeyPair)('rsa', {
-    modulusLength: AUTHORITY_BITS,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-  });
-  const certificatePem = signCertificate(
-    {
-      subject,
-      issuer: subjectFields(subject),
-      publicKey: forge.pki.publicKeyFromPem(keys.publicKey),
-      serial: newSerial(),
-      notBefore,
-      lifetimeDays,
-      extensions: [
-        { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: 0 },
-        { name: 'keyUsage', critical: true, keyCertSign: true, cRLSign: true },
-        { name: 'subjectKeyIdentifier' },
-      ],
-    },
-    keys.privateKey,
-  );
-  return { certificatePem, keyPem: keys.privateKey };
+  const { privateKey } = await promisify(generateKeyPair)('rsa', { modulusLength: AUTHORITY_BITS });
+  const contents = {
+    subject: subjectName(subject),
+    serial: newSerial(),
+    ...validity(notBefore, lifetimeDays),
+    extensions: x509.authorityExtensions(privateKey, 'sha1'),
+  };
+  return {
+    certificatePem: x509.signCertificate(contents, privateKey),
+    keyPem: x509.privateKeyPem(privateKey),
+  };
 }
 
 /** A random positive serial of 16 bytes. */

@@ -1,13 +1,7 @@
-import { createPrivateKey, createPublicKey, sign, X509Certificate } from 'node:crypto';
-import forge from 'node-forge';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { distinguishedName, type CertificateContents } from '../../connections/x509.ts';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { subjectFields, type CertificateSubject } from './subject.ts';
-
-/** Types `getTBSCertificate`, which node-forge exports but its type definitions omit. */
-const tbs = forge.pki as unknown as {
-  getTBSCertificate(certificate: forge.pki.Certificate): forge.asn1.Asn1;
-};
 
 /** The longest certificate lifetime allowed: a year more than any CA's. Keeps dates within the range of UTCTime. */
 const MAX_LIFETIME_DAYS = 4015;
@@ -15,43 +9,28 @@ const MAX_LIFETIME_DAYS = 4015;
 /** Backdates `notBefore` by a minute, so machines whose clock is behind accept the certificate. */
 export const backdatedNotBefore = (requestedAt: Date): Date => new Date(requestedAt.getTime() - MINUTE);
 
-export interface CertificateContents {
-  readonly subject: CertificateSubject;
-  readonly issuer: forge.pki.CertificateField[];
-  readonly publicKey: forge.pki.PublicKey;
-  /** The serial number: positive, in hexadecimal, at most 20 bytes (RFC 5280, 4.1.2.2). */
-  readonly serial: string;
-  readonly notBefore: Date;
-  readonly lifetimeDays: number;
-  readonly extensions: readonly Readonly<Record<string, unknown>>[];
+/** @throws {RangeError} if the lifetime is not positive, or too long */
+export function validity(
+  notBefore: Date,
+  lifetimeDays: number,
+): Pick<CertificateContents, 'notBefore' | 'notAfter'> {
+  if (!(lifetimeDays > 0 && lifetimeDays <= MAX_LIFETIME_DAYS))
+    throw new RangeError(
+      `Cannot sign a certificate for ${lifetimeDays} days: expected 1 to ${MAX_LIFETIME_DAYS}`,
+    );
+  return { notBefore: notBefore.getTime(), notAfter: notBefore.getTime() + lifetimeDays * DAY };
 }
 
-/** Builds a certificate and signs it with Node's crypto, so JavaScript never parses the key. Deterministic. */
-export function signCertificate(contents: CertificateContents, signingKeyPem: string): string {
-  checkSerial(contents.serial);
-  if (!(contents.lifetimeDays > 0 && contents.lifetimeDays <= MAX_LIFETIME_DAYS)) {
-    throw new RangeError(
-      `Cannot sign a certificate for ${contents.lifetimeDays} days: expected 1 to ${MAX_LIFETIME_DAYS}`,
-    );
-  }
-  const certificate = forge.pki.createCertificate();
-  certificate.serialNumber = evenHex(contents.serial);
-  certificate.publicKey = contents.publicKey;
-  certificate.validity.notBefore = wholeSeconds(contents.notBefore);
-  certificate.validity.notAfter = wholeSeconds(
-    new Date(contents.notBefore.getTime() + contents.lifetimeDays * DAY),
-  );
-  certificate.setSubject(subjectFields(contents.subject));
-  certificate.setIssuer(contents.issuer);
-  certificate.setExtensions([...contents.extensions]);
-  certificate.siginfo.algorithmOid = certificate.signatureOid =
-    forge.pki.oids['sha256WithRSAEncryption'] ?? '';
-  const toBeSigned = tbs.getTBSCertificate(certificate);
-  const der = Buffer.from(forge.asn1.toDer(toBeSigned).getBytes(), 'latin1');
-  certificate.tbsCertificate = toBeSigned;
-  certificate.signature = sign('sha256', der, signingKeyPem).toString('latin1');
-  return forge.pki.certificateToPem(certificate).replaceAll('\r\n', '\n');
+export interface CertificateSubject {
+  readonly commonName: string;
+  readonly organization?: string;
 }
+
+export const subjectName = ({
+  commonName,
+  organization,
+}: CertificateSubject): CertificateContents['subject'] =>
+  distinguishedName(commonName, organization === undefined ? [] : [organization]);
 
 export interface ParsedCertificate {
   readonly commonName: string;
@@ -121,17 +100,6 @@ export function validateKeyPair(
   return { certificatePem, keyPem };
 }
 
-/** Returns true if the certificate is for this public key and was signed by this CA. */
-export function isIssuedFor(certificatePem: string, publicKeyPem: string, authorityPem: string): boolean {
-  const certificate = x509(certificatePem);
-  const authority = x509(authorityPem);
-  return (
-    certificate.publicKey.equals(createPublicKey(publicKeyPem)) &&
-    certificate.checkIssued(authority) &&
-    certificate.verify(authority.publicKey)
-  );
-}
-
 function x509(pem: string): X509Certificate {
   try {
     return new X509Certificate(pem);
@@ -144,17 +112,3 @@ const nameParts = (name: string): Record<string, string> =>
   Object.fromEntries(
     name.split('\n').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
   );
-
-function checkSerial(serial: string): void {
-  if (
-    !/^(?=.*[1-9a-f])[0-9a-f]{1,40}$/.test(serial) ||
-    Buffer.from(evenHex(serial), 'hex').readUInt8() > 127
-  ) {
-    throw new RangeError(
-      `Cannot use serial "${serial}": expected a positive number of at most 20 bytes in hexadecimal`,
-    );
-  }
-}
-
-const evenHex = (hex: string): string => (hex.length % 2 ? `0${hex}` : hex);
-const wholeSeconds = (date: Date): Date => new Date(Math.floor(date.getTime() / 1000) * 1000);

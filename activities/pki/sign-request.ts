@@ -1,8 +1,9 @@
-import { createPublicKey } from 'node:crypto';
+import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import forge from 'node-forge';
+import * as x509 from '../../connections/x509.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { validateKeyPair, signCertificate, type KeyPair } from './certificate.ts';
+import { subjectName, validateKeyPair, validity, type KeyPair } from './certificate.ts';
 
 export interface SigningOptions {
   readonly profile: Pick<
@@ -29,38 +30,29 @@ export function signPublicKey(
   { profile, authority, notBefore, serial }: SigningOptions,
 ): string {
   validateKeyPair(`the CA of "${profile.id}"`, authority.certificatePem, authority.keyPem);
-  const issuer = forge.pki.certificateFromPem(authority.certificatePem);
-  return signCertificate(
+  const issuer = new X509Certificate(authority.certificatePem);
+  const key = createPublicKey(forge.pki.publicKeyToPem(publicKey));
+  const extensions = [
+    x509.basicConstraints('leaf'),
+    // Only servers need key encipherment, for RSA key exchange in TLS 1.2 (RFC 5480, section 3).
+    profile.usages.includes('server')
+      ? x509.keyUsage('digitalSignature', 'keyEncipherment')
+      : x509.keyUsage('digitalSignature'),
+    x509.extendedKeyUsage(...profile.usages),
+    x509.subjectAltName(...profile.dnsNames.map(x509.dnsName), ...profile.ipAddresses.map(x509.ipAddress)),
+    x509.subjectKeyId(key, 'sha1'),
+    x509.authorityKeyId(issuer),
+  ];
+  return x509.signCertificate(
     {
-      subject: profile,
-      issuer: issuer.subject.attributes,
-      publicKey,
+      subject: subjectName(profile),
+      issuer,
+      key,
       serial,
-      notBefore,
-      lifetimeDays: profile.lifetimeDays,
-      extensions: [
-        { name: 'basicConstraints', critical: true, cA: false },
-        // Only servers need key encipherment, for RSA key exchange in TLS 1.2 (RFC 5480, section 3).
-        {
-          name: 'keyUsage',
-          critical: true,
-          digitalSignature: true,
-          keyEncipherment: profile.usages.includes('server'),
-        },
-        {
-          name: 'extKeyUsage',
-          serverAuth: profile.usages.includes('server'),
-          clientAuth: profile.usages.includes('client'),
-        },
-        ...subjectAltName(profile),
-        { name: 'subjectKeyIdentifier' },
-        {
-          name: 'authorityKeyIdentifier',
-          keyIdentifier: issuer.generateSubjectKeyIdentifier().getBytes(),
-        },
-      ],
+      ...validity(notBefore, profile.lifetimeDays),
+      extensions,
     },
-    authority.keyPem,
+    createPrivateKey(authority.keyPem),
   );
 }
 
@@ -93,12 +85,4 @@ export function requireStrongKey(publicKeyPem: string, profileId: string): forge
     );
   }
   return forge.pki.publicKeyFromPem(publicKeyPem);
-}
-
-function subjectAltName(profile: SigningOptions['profile']): readonly Readonly<Record<string, unknown>>[] {
-  const altNames = [
-    ...profile.dnsNames.map((value) => ({ type: 2, value })),
-    ...profile.ipAddresses.map((ip) => ({ type: 7, ip })),
-  ];
-  return altNames.length > 0 ? [{ name: 'subjectAltName', altNames }] : [];
 }

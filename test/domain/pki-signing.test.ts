@@ -1,18 +1,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { generateKeyPairSync } from 'node:crypto';
+import { createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import forge from 'node-forge';
 import { createSelfSignedCa, newSerial, deriveSerial } from '../../activities/pki/authority.ts';
-import {
-  validateKeyPair,
-  isIssuedFor,
-  parseCertificate,
-  type KeyPair,
-} from '../../activities/pki/certificate.ts';
+import { validateKeyPair, parseCertificate, type KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { MachineFacts } from '../../domain/pki/facts.ts';
@@ -91,7 +86,9 @@ test('signCsr() takes only the public key from a CSR; the subject and SANs come 
   assert.match(text, /IP Address:172\.16\.0\.70, IP Address:10\.96\.0\.1, IP Address:127\.0\.0\.1/);
   assert.match(text, /TLS Web Server Authentication\n/);
   assert.doesNotMatch(text, /evil|masters|TLS Web Client/);
-  assert.ok(isIssuedFor(pem, machinePublicKey, authority.certificatePem));
+  const [certificate, ca] = [new X509Certificate(pem), new X509Certificate(authority.certificatePem)];
+  assert.ok(certificate.publicKey.equals(createPublicKey(machinePublicKey)));
+  assert.ok(certificate.checkIssued(ca) && certificate.verify(ca.publicKey));
 });
 
 test("a client certificate's only key usage is digital signature", () => {
