@@ -54,11 +54,6 @@ export const buildZoneWatchStatus = (
   ...(unhealthy === undefined ? {} : { unhealthy }),
 });
 
-export function publishZoneWatchStatus(watched: ZoneWatchStatus): void {
-  upsertMemo({ watch: watched });
-  show(watched);
-}
-
 /**
  * Publishes ZoneWatch's status, writing the memo only if it changed. A new run inherits the memo, not Current Details.
  *
@@ -66,8 +61,9 @@ export function publishZoneWatchStatus(watched: ZoneWatchStatus): void {
  * replay of such a run, and needs `patched()`.
  */
 export function publishZoneWatchStatusIfChanged(watched: ZoneWatchStatus): void {
-  if (JSON.stringify(workflowInfo().memo?.['watch']) === JSON.stringify(watched)) show(watched);
-  else publishZoneWatchStatus(watched);
+  if (JSON.stringify(workflowInfo().memo?.['watch']) !== JSON.stringify(watched))
+    upsertMemo({ watch: watched });
+  show(watched);
 }
 
 /** Sets the Current Details in the Temporal UI. */

@@ -13,6 +13,7 @@ import {
   continueAsNew,
   executeChild,
   ParentClosePolicy,
+  deprecatePatch,
   patched,
   setWorkflowOptions,
   sleep,
@@ -33,7 +34,6 @@ import {
   type ReplacementDecision,
 } from '../../domain/zone/operations/watch.ts';
 import {
-  unhealthyInstanceKeys,
   UNRESPONSIVE_STATE,
   machineStateText,
   findDownMachines,
@@ -50,7 +50,6 @@ import {
 } from './watch-checks.ts';
 import {
   parseZoneWatchState,
-  publishZoneWatchStatus,
   publishZoneWatchStatusIfChanged,
   buildZoneWatchStatus,
   type ZoneWatchState,
@@ -63,7 +62,8 @@ const MAX_EVENTS = 400;
 export const zoneWatch = async (raw: unknown): Promise<void> => {
   const first = parseZoneWatchState(raw);
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [first.zone] });
-  const last = await (patched('two-witnesses') ? watch(first) : watchByEc2Alone(first));
+  deprecatePatch('two-witnesses');
+  const last = await watch(first);
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
 };
 
@@ -142,28 +142,6 @@ async function replaceWhileMonitoring(state: ZoneWatchState, monitor: ZoneMonito
   }
   monitor.close();
   return (await replacing)(state);
-}
-
-/** Monitors through EC2 only, for runs that predate the border's check. Short polls make them continue as new soon. */
-async function watchByEc2Alone(state: ZoneWatchState): Promise<ZoneWatchState | undefined> {
-  while (!isHistoryLong(MAX_EVENTS)) {
-    const seen = await pollMachineStates(state, unhealthyInstanceKeys(state), 10_000).catch(
-      activityFailureReason,
-    );
-    if (typeof seen === 'string') {
-      publishZoneWatchStatus(buildZoneWatchStatus(state, `its machines cannot be looked at: ${seen}`));
-      await sleep('5 minutes', { summary: 'retry delay: cannot check the machines' });
-      continue;
-    }
-    if (isZoneGone(state, seen)) return undefined;
-    state = withObservation(state, seen);
-    const judged = decideReplacement(state, { machines: seen.machines, off: state.off }, state, Date.now());
-    publishZoneWatchStatus(buildZoneWatchStatus(state, judged.because));
-    if (judged.replace === undefined) continue;
-    state = (await replaceFailedMachine(state, judged.replace))(state);
-    if (judged.replace.instanceId in state.failed) await sleep('1 minute');
-  }
-  return state;
 }
 
 const isZoneGone = ({ createdAt }: ZoneWatchState, seen: MachineStates): boolean =>
