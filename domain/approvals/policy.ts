@@ -6,7 +6,6 @@ import { OPERATION_TYPE_NAMES } from './scope.ts';
 
 /** What a policy can allow without a proof. Starting an operation and approving a plan always need one. */
 export const UNSIGNED_ACTIONS = ['pause', 'resume', 'abort', 'roll-back', 'retry', 'reject'] as const;
-export type UnsignedAction = (typeof UNSIGNED_ACTIONS)[number];
 
 function expectedType(given: unknown): string {
   const nearest = nearestWord(String(given), OPERATION_TYPE_NAMES);

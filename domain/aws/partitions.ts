@@ -24,18 +24,6 @@ export const REGION_PATTERN = new RegExp(
 export const partitionOf = (region: string): string =>
   Object.entries(PARTITIONS).find(([, regions]) => regions.test(region))?.[0] ?? 'aws';
 
-const SUFFIXES: Readonly<Record<string, string>> = {
-  'aws-cn': 'amazonaws.com.cn',
-  'aws-eusc': 'amazonaws.eu',
-  'aws-iso': 'c2s.ic.gov',
-  'aws-iso-b': 'sc2s.sgov.gov',
-  'aws-iso-e': 'cloud.adc-e.uk',
-  'aws-iso-f': 'csp.hci.ic.gov',
-};
-
-/** The DNS suffix of AWS's endpoints in a region. */
-export const awsDnsSuffix = (region: string): string => SUFFIXES[partitionOf(region)] ?? 'amazonaws.com';
-
 /** EC2's service principal in trust policies. Its suffix can differ from that of the endpoint. */
 export const ec2Principal = (region: string): string =>
   partitionOf(region) === 'aws-cn' ? 'ec2.amazonaws.com.cn' : 'ec2.amazonaws.com';

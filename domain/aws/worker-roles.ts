@@ -18,7 +18,6 @@ export const workerRolesFor = (payloadKmsKeys: readonly string[] = []): readonly
  * The names of the IAM policies: one per worker role, and `zone`, the permissions boundary for machines and image
  * builders.
  */
-export const IAM_POLICY_NAMES = [...WORKER_ROLES, 'zone'] as const;
 export type IamPolicyName = WorkerRole | 'zone';
 
 export const iamPolicyNamesFor = (payloadKmsKeys?: readonly string[]): readonly IamPolicyName[] => [

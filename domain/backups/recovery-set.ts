@@ -34,7 +34,6 @@ const sealingSchema = z.object({
   /** Every KMS ciphertext in the document's text, exactly as it occurs there: data keys, or the values of a secret. */
   kmsCiphertexts: z.array(z.base64().min(1)),
 });
-export type DocumentSealing = z.output<typeof sealingSchema>;
 
 const documentSchema = z.object({
   /** The document's key in the zone store. */

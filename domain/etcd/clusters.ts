@@ -10,5 +10,3 @@ const PORTS: Readonly<Record<EtcdCluster, { readonly client: number; readonly pe
 /** Returns the etcd peer URL of the director with the given IP address. */
 export const peerUrl = (cluster: EtcdCluster, address: string): string =>
   `https://${address}:${PORTS[cluster].peer}`;
-export const clientUrl = (cluster: EtcdCluster, address: string): string =>
-  `https://${address}:${PORTS[cluster].client}`;

@@ -107,7 +107,6 @@ export const bakeResultSchema = z.object({
   lastLines: z.array(z.string()).optional(),
   seconds: z.number(),
 });
-export type BuilderResult = z.infer<typeof bakeResultSchema>;
 
 /** The result of a boot test. `checks` is absent if the test could not start. */
 export const bootTestResultSchema = bakeResultSchema.extend({

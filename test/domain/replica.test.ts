@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { IAM_POLICY_NAMES } from '../../domain/aws/worker-roles.ts';
+import { iamPolicyNamesFor } from '../../domain/aws/worker-roles.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { backupFolder } from '../../domain/etcd/backup.ts';
 import { describeCopy, replicaKeys } from '../../domain/backups/replica.ts';
@@ -42,7 +42,7 @@ test('copies are kept for two weeks by default, and at least as long as they are
 
 test('a replica changes only the policy of the pki worker, which can neither delete nor decrypt a copy', () => {
   const place = { region: 'us-east-1', accountId: '123456789012', bucket: 'store' };
-  const added = IAM_POLICY_NAMES.flatMap((host) =>
+  const added = iamPolicyNamesFor().flatMap((host) =>
     workerPolicy(host, { ...place, replica })
       .Statement.slice(workerPolicy(host, place).Statement.length)
       .flatMap(({ Action }) => Action.map((action) => `${host} ${action}`)),

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { arnsForPolicySimulation } from '../../clients/doctor/permissions.ts';
-import { IAM_POLICY_NAMES, WORKER_ROLES, type IamPolicyName } from '../../domain/aws/worker-roles.ts';
+import { iamPolicyNamesFor, WORKER_ROLES, type IamPolicyName } from '../../domain/aws/worker-roles.ts';
 import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
 import { workerPolicy, type Policy, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
@@ -63,7 +63,7 @@ function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement): string
 suite(
   "each host's policy fits the size limit and uses only documented actions, resources and conditions",
   () => {
-    for (const host of IAM_POLICY_NAMES)
+    for (const host of iamPolicyNamesFor())
       test(host, () => {
         const policy = workerPolicy(host, { ...place, replica });
         assert.ok(JSON.stringify(policy).length <= MAX_POLICY_LENGTH);
@@ -152,7 +152,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
 
 test("every AWS call of the activities is allowed by some host's policy", () => {
   const allowed = new Set(
-    IAM_POLICY_NAMES.flatMap((host) =>
+    iamPolicyNamesFor().flatMap((host) =>
       workerPolicy(host, { ...place, replica }).Statement.flatMap(({ Action }) => Action),
     ),
   );

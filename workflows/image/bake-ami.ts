@@ -8,7 +8,7 @@
  * 4. Boot a test instance from the image, and wait for its result. Temporary.
  * 5. Tag the image as verified.
  */
-import { bakeLogKey, bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
+import { bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { bakeId, type BakeResult } from '../../domain/image/bake.ts';
 import { BUILDER_STEP, IMAGE_STEP, BOOT_TEST_STEP, type BakePlan } from '../../domain/image/plan.ts';
@@ -56,7 +56,6 @@ const build = (
       what: `builder ${instanceId} to finish and power off`,
       giveUpMs: BUILD_GIVE_UP_MS,
       resultKey: bakeResultKey(bakeId(input.content), instanceId),
-      logKey: bakeLogKey(bakeId(input.content), instanceId),
     });
     return built;
   });
@@ -87,7 +86,6 @@ interface ExpectedResult {
   readonly what: string;
   readonly giveUpMs: number;
   readonly resultKey: string;
-  readonly logKey?: string;
 }
 
 /**

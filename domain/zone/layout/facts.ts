@@ -30,4 +30,3 @@ export const zoneFactsSchema = z.strictObject({
   }),
 });
 export type ZoneFacts = z.output<typeof zoneFactsSchema>;
-export type ZoneFactsInput = z.input<typeof zoneFactsSchema>;
