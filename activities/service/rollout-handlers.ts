@@ -91,21 +91,31 @@ export function serviceGenerationHandler(
   };
 }
 
+/** Finds the StatefulSet if this operation has marked the batch with one of these annotations. */
+const describeBatch =
+  (
+    access: ServicesAccess,
+    ...annotations: string[]
+  ): ResourceHandler<
+    Pick<PlanOf<'service-growth'>, 'service' | 'generation' | 'first'>,
+    RefOf<'service-growth'>
+  >['describe'] =>
+  async (plan, { owner, signal }) => {
+    const cluster = connectKubernetesClients(access.kubernetes, signal);
+    const set = await readStatefulSet(cluster, plan.service, plan.generation);
+    const mine = annotations.some(
+      (one) => set?.annotations[batchAnnotationKey(one, plan)] === owner.operation,
+    );
+    return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
+  };
+
 /** Handler that makes a scale-up undoable: `create` only records it on the StatefulSet, `remove` scales back down. */
 export function serviceScaleUpHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<PlanOf<'service-growth'>, RefOf<'service-growth'>> {
   return {
-    async describe(plan, { owner, signal }) {
-      const set = await readStatefulSet(
-        connectKubernetesClients(access.kubernetes, signal),
-        plan.service,
-        plan.generation,
-      );
-      const mine = set?.annotations[batchAnnotationKey(SCALED_UP_ANNOTATION, plan)] === owner.operation;
-      return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
-    },
+    describe: describeBatch(access, SCALED_UP_ANNOTATION),
 
     async create(plan, { owner, signal }) {
       const cluster = connectKubernetesClients(access.kubernetes, signal);
@@ -159,15 +169,7 @@ export function serviceDeregistrationHandler(
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<DeregistrationPlan, RefOf<'service-withdrawal'>> {
   return {
-    async describe(plan, { owner, signal }) {
-      const set = await readStatefulSet(
-        connectKubernetesClients(access.kubernetes, signal),
-        plan.service,
-        plan.generation,
-      );
-      const mine = annotationKeys(plan).some((note) => set?.annotations[note] === owner.operation);
-      return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
-    },
+    describe: describeBatch(access, DEREGISTERING_ANNOTATION, REREGISTERING_ANNOTATION),
 
     async create(plan, { owner, signal }) {
       const cluster = connectKubernetesClients(access.kubernetes, signal);
@@ -270,15 +272,7 @@ export function serviceScaleDownHandler(
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<PlanOf<'service-shrink'>, RefOf<'service-shrink'>> {
   return {
-    async describe(plan, { owner, signal }) {
-      const set = await readStatefulSet(
-        connectKubernetesClients(access.kubernetes, signal),
-        plan.service,
-        plan.generation,
-      );
-      const mine = set?.annotations[batchAnnotationKey(SCALED_DOWN_ANNOTATION, plan)] === owner.operation;
-      return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
-    },
+    describe: describeBatch(access, SCALED_DOWN_ANNOTATION),
 
     async create(plan, { owner, signal }) {
       const cluster = connectKubernetesClients(access.kubernetes, signal);
