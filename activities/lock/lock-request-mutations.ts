@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { WorkflowNotFoundError, type Client, type WorkflowHandle } from '@temporalio/client';
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import {
   holdsLock,
@@ -18,6 +18,7 @@ import { FRONT_LENGTH, queueCheckSlowdown } from '../../domain/lock/waiting-list
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
+import { terminateIfFromFirstRelease } from '../compat/old-lock-manager.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
@@ -122,19 +123,6 @@ async function queryRequestStatus(
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;
   }
-}
-
-/**
- * Terminates a lock manager started by 0.1.0. The current code cannot replay it, so it would never grant the lock.
- * Only 0.1.0 ran its activities on the `aws` task queue. Nothing is lost, because the lock is in the zone store.
- */
-async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise<boolean> {
-  const { events } = await lockManager.fetchHistory();
-  const isOld = events?.some(
-    (event) => event.activityTaskScheduledEventAttributes?.taskQueue?.name === TASK_QUEUES.aws,
-  );
-  if (isOld) await lockManager.terminate('started by zonewright 0.1.0; replaced by a new lock manager');
-  return isOld === true;
 }
 
 const isBehindFront = ({ inLine, position = 0 }: QueuePosition): boolean =>

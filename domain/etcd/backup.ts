@@ -11,7 +11,8 @@
  * The zone's Temporal worker writes only the snapshots. Fields are added, never repurposed.
  */
 import { z } from 'zod';
-import { isJsonObject, declareStoredFormat, type RawDocument } from '../store/formats.ts';
+import { withPartialVerdict, withSingleHash } from '../compat/stored-documents.ts';
+import { declareStoredFormat } from '../store/formats.ts';
 
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/backups/`;
@@ -106,17 +107,6 @@ export const snapshotRecordSchema = z.object({
 declareStoredFormat(snapshotRecordSchema, { migrations: [{ from: 1, migrate: withSingleHash }] });
 export type SnapshotRecord = z.output<typeof snapshotRecordSchema>;
 
-/**
- * Release 0.1.0 measured keys and `hashes` at the nonce's revision, before and after the snapshot, and recorded no
- * alarms. The last hash is the most compacted one. A proof compares it only with a hash at the same compaction
- * revision.
- */
-function withSingleHash(record: RawDocument): RawDocument {
-  const { hashes, nonce } = record;
-  if ('hash' in record || !Array.isArray(hashes) || !isJsonObject(nonce)) return record;
-  return { ...record, alarms: [], revision: nonce['revision'], hash: hashes.at(-1) };
-}
-
 const proofCheck = z.object({
   check: z.string(),
   outcome: z.enum(['same', 'differs', 'not compared']),
@@ -146,12 +136,3 @@ export const proofRecordSchema = z.object({
 });
 declareStoredFormat(proofRecordSchema, { migrations: [{ from: 1, migrate: withPartialVerdict }] });
 export type ProofRecord = z.output<typeof proofRecordSchema>;
-
-/** Migrates a proof record of release 0.1.0, which said "proven" even if some checks could not be compared. */
-function withPartialVerdict(proof: RawDocument): RawDocument {
-  const { verdict, checks } = proof;
-  const isPartial =
-    Array.isArray(checks) &&
-    checks.some((check) => isJsonObject(check) && check['outcome'] === 'not compared');
-  return verdict === 'proven' && isPartial ? { ...proof, verdict: 'partly proven' } : proof;
-}

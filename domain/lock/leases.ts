@@ -3,7 +3,8 @@ import { z } from 'zod';
 import { isAdoptZoneRequest } from './epoch.ts';
 import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
 import { scopesConflict, lockScopeSchema } from './scope.ts';
-import { declareStoredFormat, type RawDocument } from '../store/formats.ts';
+import { withHolders } from '../compat/stored-documents.ts';
+import { declareStoredFormat } from '../store/formats.ts';
 
 /** An operation that uses the lock, or one of its child operations under the same lease. */
 const participantSchema = lockScopeSchema.extend({
@@ -73,15 +74,6 @@ export const lockStateSchema = leaseSchema.extend({
 });
 declareStoredFormat(lockStateSchema, { migrations: [{ from: 1, migrate: withHolders }] });
 export type LockState = z.output<typeof lockStateSchema>;
-
-/**
- * Migrates a lock document of release 0.1.0, which stored only the last lease and never cleared it, by giving it an
- * empty holder list. The next `keeper.settle` then raises the lease number, which fences off any 0.1.0 operation still
- * running.
- */
-function withHolders(fence: RawDocument): RawDocument {
-  return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
-}
 
 export const lockManagerWorkflowId = (zone: string): string => `keeper-${zone}`;
 

@@ -1,6 +1,7 @@
 /** Applies the zone file's `resources` through the zone's border, for CreateZone and UpdateZone. There is no undo. */
 import { MINUTE } from '../../domain/durations.ts';
-import type { ObjectRef, RenderedResources } from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { RenderedResources } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { applyInline } from '../compat/inline-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 /** Applies rendered manifests and charts in order, and waits until each is ready. */
@@ -26,21 +27,4 @@ export async function applyResources(
     const body = stages === undefined ? inline : () => byReference(stages);
     await operation.asStep(`resources/${name}`, body, `applying ${name}`);
   }
-}
-
-/** Applies a set of Kubernetes objects page by page. Returns the objects whose readiness must be waited for. */
-async function applyInline(
-  operation: Operation,
-  { zone, bucket, name, digest }: { zone: string; bucket: string; name: string; digest: string },
-): Promise<ObjectRef[]> {
-  const awaited: ObjectRef[] = [];
-  for (let from: number | undefined = 0; from !== undefined;) {
-    const page: { namespace: string; objects: readonly string[]; next?: number } = await operation.read[
-      'resources.page'
-    ]({ bucket, digest, from }, `reading ${name}`);
-    const { next, ...objects } = page;
-    awaited.push(...(await operation.mutate['objects.apply'](objects, `applying ${name}`, zone)));
-    from = next;
-  }
-  return awaited;
 }
