@@ -120,7 +120,14 @@ test('every import is a file of the package or a declared dependency, and every 
 });
 
 test('assets are packaged next to the compiled code, with the same content and executable bits', () => {
-  const patterns = ['examples/**', 'toolchain/**', 'sandbox/**', 'planning/**/*.yaml', 'schema/*.json'];
+  const patterns = [
+    'examples/**',
+    'toolchain/**',
+    'sandbox/**',
+    'machine/**',
+    'planning/**/*.yaml',
+    'schema/*.json',
+  ];
   const assets = globSync(patterns, { cwd: SOURCES }).filter(
     (path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile(),
   );
