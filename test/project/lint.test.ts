@@ -77,7 +77,7 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['planning/bad.ts', '../workflows/index.ts', /types of workflows only/],
   ['domain/bad.ts', '../planning/plan-operation.ts', /Imports point one way/],
   ['workflows/bad.ts', '../planning/plan-operation.ts', /Imports point one way/],
-  ['activities/zone/bad.ts', '../../planning/plan-operation.ts', /only planning's EC2 readers/],
+  ['activities/zone/bad.ts', '../../planning/plan-operation.ts', /only the EC2 readers/],
   ['workers/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
   ['sandbox/bad.ts', '../workers/main.ts', /emulates AWS/],
   ['toolchain/bad.ts', '../sandbox/processes.ts', /imports domain\/ only/],
