@@ -3,7 +3,7 @@ import { withReleasedSummary } from './compat/released-summaries.ts';
 import { canonicalJson, sha256Hex } from './hash.ts';
 import type { PlannedStep } from './plan.ts';
 
-const withoutSummary = ({ summary: _, ...step }: PlannedStep): object => step;
+const withoutSummary = (step: PlannedStep): object => ({ ...step, summary: undefined });
 
 /** Plans hash the plans that they contain, at any depth, so this is not passed as an argument. */
 let hashedFormOf = withoutSummary;
