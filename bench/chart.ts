@@ -1,4 +1,4 @@
-/** Draws the chart of `docs/benchmarks.md`: the time and the failed requests of each rollout tool. */
+/** Draws the chart of `docs/reference/benchmarks.md`: the time and the failed requests of each rollout tool. */
 import { TEXT_COLOR, MUTED_COLOR, svgDocument, svgText } from '../clients/pictures/svg.ts';
 import { formatValue } from './measurement.ts';
 import type { Entry, Figure } from './results.ts';

@@ -1,4 +1,4 @@
-/** Renders `bench/results.json` as `docs/benchmarks.md` and its chart. To run it alone: `node bench/report.ts`. */
+/** Renders `bench/results.json` as `docs/reference/benchmarks.md` and its chart. To run it alone: `node bench/report.ts`. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { readResults, RESULTS_FILE, type Entry, type Figure, type Results } from
 import { SECTIONS, type Section } from './sections.ts';
 
 const ROOT = join(import.meta.dirname, '..');
-export const PAGE_FILE = join(ROOT, 'docs/benchmarks.md');
+export const PAGE_FILE = join(ROOT, 'docs/reference/benchmarks.md');
 export const CHART_FILE = join(ROOT, 'docs/pictures/benchmarks.svg');
 
 const INTRODUCTION = `# Benchmarks
@@ -21,7 +21,7 @@ runs. It gives the month, the release in development, the hardware and the numbe
 at the start includes the end of the benchmark that ran before. A figure that misses the project's target
 says so. The sections from [First start](#first-start) on come from single runs, mostly of tests, so treat their times as rough.
 
-![Time and failed requests of a rollout with zonewright, a Deployment and Argo Rollouts](pictures/benchmarks.svg)
+![Time and failed requests of a rollout with zonewright, a Deployment and Argo Rollouts](../pictures/benchmarks.svg)
 
 The chart shows the [hollow-roll](#hollow-roll) benchmark. A zonewright roll waits until every router has moved the
 traffic, which the other two tools do not.

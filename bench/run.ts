@@ -1,4 +1,4 @@
-/** `npm run bench [-- name … --repeat n --json]`: runs benchmarks and updates `docs/benchmarks.md`. */
+/** `npm run bench [-- name … --repeat n --json]`: runs benchmarks and updates `docs/reference/benchmarks.md`. */
 import { parseArgs } from 'node:util';
 import { ZONEWRIGHT_VERSION } from '../domain/release.ts';
 import type { Bench } from './bench.ts';
@@ -62,7 +62,7 @@ async function main(): Promise<number> {
     if (!given.json) process.stdout.write(`${formatResult(result)}\n`);
   }
   if (given.json) process.stdout.write(`${JSON.stringify(results, undefined, 2)}\n`);
-  process.stderr.write('Updated bench/results.json and docs/benchmarks.md\n');
+  process.stderr.write('Updated bench/results.json and docs/reference/benchmarks.md\n');
   return 0;
 }
 

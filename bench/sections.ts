@@ -1,4 +1,4 @@
-/** The layout of `docs/benchmarks.md`: the method of each benchmark, and which of its measurements are published. */
+/** The layout of `docs/reference/benchmarks.md`: the method of each benchmark, and which of its measurements are published. */
 import { CPU_LABELS } from './benches/hollow-roll-cost.ts';
 import { ROLL_STAGES } from './stages.ts';
 import { BAD_RELEASES } from './benches/bad-release.ts';
@@ -254,7 +254,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   'large-load': {
     method:
       'The method of [load](#load), with 10,000 operations. One pass takes an hour, so use `--repeat 1`. ' +
-      'Each queued operation [checks its request](decisions/0005-admission-by-lease-and-fence.md#long-queues) every 30 minutes, which adds 5.6 queries a second at this size. They compete with the other work for the two cores, so the rates are lower than at 1,000.',
+      'Each queued operation [checks its request](../develop/decisions/0005-admission-by-lease-and-fence.md#long-queues) every 30 minutes, which adds 5.6 queries a second at this size. They compete with the other work for the two cores, so the rates are lower than at 1,000.',
     tables: [columnPerGroup({ '10,000 operations': '10000' }, LOAD_ROWS)],
   },
 };

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 const GENERATORS = [
   'schema/generate.ts',
-  'docs/operations/generate.ts',
+  'docs/reference/operations/generate.ts',
   'docs/pictures/architecture.ts',
   'docs/reference/generate-cli.ts',
   'docs/reference/generate-files.ts',

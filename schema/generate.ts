@@ -1,5 +1,5 @@
 /**
- * Generates the JSON Schemas in this folder and `docs/json.md`. Run `node schema/generate.ts`. Tests fail if the
+ * Generates the JSON Schemas in this folder and `docs/reference/json.md`. Run `node schema/generate.ts`. Tests fail if the
  * generated files are out of date.
  */
 import { writeFile } from 'node:fs/promises';
@@ -17,5 +17,5 @@ async function write(path: string, text: string): Promise<void> {
 for (const [name, schema] of Object.entries(jsonSchemas())) {
   await write(join(import.meta.dirname, `${name}.schema.json`), JSON.stringify(schema));
 }
-await write(join(import.meta.dirname, '../docs/json.md'), jsonPage());
+await write(join(import.meta.dirname, '../docs/reference/json.md'), jsonPage());
 await write(LIBRARY_TYPES_FILE, libraryTypes());

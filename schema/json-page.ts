@@ -1,4 +1,4 @@
-/** Generates `docs/json.md`, the reference of `--json` output, from the TypeScript types of the documents. */
+/** Generates `docs/reference/json.md`, the reference of `--json` output, from the TypeScript types of the documents. */
 import { join } from 'node:path';
 import { generateSchema, getProgramFromFiles, type Definition } from 'typescript-json-schema';
 import { fieldsOf } from './fields.ts';

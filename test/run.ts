@@ -1,5 +1,5 @@
 /**
- * The runner behind `npm test` and `npm run gate`. docs/testing.md describes its options.
+ * The runner behind `npm test` and `npm run gate`. docs/develop/testing.md describes its options.
  *
  * Tests read their seed (see `sampling.ts`), `ZONEWRIGHT_EXHAUSTIVE=1` (do not sample) and `ZONEWRIGHT_SANDBOX_HOME` (the
  * sandbox that they share).

@@ -1,9 +1,9 @@
-/** Updates the Mermaid diagram in `docs/architecture.md` from the source's imports: `node docs/pictures/architecture.ts`. */
+/** Updates the Mermaid diagram in `docs/develop/architecture.md` from the source's imports: `node docs/pictures/architecture.ts`. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readImports, TOP_LEVEL_FOLDERS, topLevelFolder, type Import } from './imports.ts';
 
-export const ARCHITECTURE_PAGE = join(import.meta.dirname, '../architecture.md');
+export const ARCHITECTURE_PAGE = join(import.meta.dirname, '../develop/architecture.md');
 
 /** Draws the imports between top-level folders. It omits `domain/`, which every folder imports. */
 export function renderDiagram(imports: readonly Import[]): string {

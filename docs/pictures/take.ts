@@ -1,6 +1,6 @@
 /**
- * Takes the screenshots for `docs/stuck-operations.md` from the Temporal UI of a running sandbox, in headless Chromium.
- * They show the blocked roll from step 7 of `docs/tutorial.md`. `stuck-details.png` comes from `test/zone/temporal-ui.test.ts`.
+ * Takes the screenshots for `docs/operate/troubleshooting.md` from the Temporal UI of a running sandbox, in headless Chromium.
+ * They show the blocked roll from step 7 of `docs/start/tutorial.md`. `stuck-details.png` comes from `test/zone/temporal-ui.test.ts`.
  *
  *     node docs/pictures/take.ts list [query] [file]                  # a filtered list of workflows
  *     node docs/pictures/take.ts history <operation> [file] [pixels]  # an operation's Timeline tab, scrolled down

@@ -37,7 +37,7 @@ export async function renderCliReference(): Promise<string> {
       [...groups].map(([heading, commands]) => [heading, commands.map(link).join(', ')]),
     ),
     '## Common options',
-    'Every command accepts `--help` and `--json`. With `--json`, it prints [one JSON document](../json.md) on stdout and its progress on stderr. `zonewright --version` prints the version.',
+    'Every command accepts `--help` and `--json`. With `--json`, it prints [one JSON document](json.md) on stdout and its progress on stderr. `zonewright --version` prints the version.',
     '`op export` prints JSON lines instead.',
     'Durations are written like `30s`, `10m`, `1h30m` or `7d`.',
     '## Operation options',

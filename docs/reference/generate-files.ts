@@ -22,7 +22,7 @@ export const FILE_REFERENCES: readonly FileReference[] = [
     path: join(import.meta.dirname, 'zone-file.md'),
     title: 'Zone file reference',
     intro:
-      'A zone file describes one Kubernetes cluster with its network, DNS names and machines. [Zones](../zones.md) explains how to create and update a zone from it.',
+      'A zone file describes one Kubernetes cluster with its network, DNS names and machines. [Zones](../zones/create.md) explains how to create and update a zone from it.',
     example: `environment: { name: prod, domain: prod.example.com, index: 0 }
 zone: 3
 region: us-east-1
@@ -39,7 +39,7 @@ workers:
     path: join(import.meta.dirname, 'services-file.md'),
     title: 'Services file reference',
     intro:
-      'A services file, usually `services.yml`, declares the services of a zone. Each top-level key is the name of a service. [Services](../services.md) explains how to deploy and roll them.',
+      'A services file, usually `services.yml`, declares the services of a zone. Each top-level key is the name of a service. [Services](../services/deploy.md) explains how to deploy and roll them.',
     example: `web:
   num_instances: 3
   min_available: 2
@@ -54,7 +54,7 @@ workers:
     path: join(import.meta.dirname, 'recipe.md'),
     title: 'Recipe reference',
     intro:
-      'A recipe is a folder whose `recipe.yaml` describes how to build a machine image (AMI). [Images](../images.md) explains how to write and bake one.',
+      'A recipe is a folder whose `recipe.yaml` describes how to build a machine image (AMI). [Images](../zones/images.md) explains how to write and bake one.',
     example: `extends: builtin:zone
 packages: [htop]
 files:
@@ -68,7 +68,7 @@ test:
     path: join(import.meta.dirname, 'context.md'),
     title: 'Context reference',
     intro:
-      'A context file tells the CLI and the Temporal workers how to reach one environment: its Temporal server, AWS account and zone store. `zonewright init` writes one; see [Running on AWS](../aws.md).',
+      'A context file tells the CLI and the Temporal workers how to reach one environment: its Temporal server, AWS account and zone store. `zonewright init` writes one; see [Running on AWS](../start/aws.md).',
     example: `temporal: { address: 'temporal.example.com:7233', namespace: zonewright, tls: {} }
 aws: { region: us-east-1 }
 store: { bucket: zonewright-prod-example-com }
@@ -145,7 +145,7 @@ export async function renderFileReference(reference: FileReference): Promise<str
     '<!-- Generated from the schema by `npm run docs`. Do not edit. -->',
     intro,
     ['```yaml', example, '```'].join('\n'),
-    `Unknown keys are errors. A required key in an optional section is required only if the section is present. See also [File syntax and limits](../files.md) and the [JSON Schema](../../schema/${schema}.schema.json) for editors.`,
+    `Unknown keys are errors. A required key in an optional section is required only if the section is present. See also [File syntax and limits](files.md) and the [JSON Schema](../../schema/${schema}.schema.json) for editors.`,
     ...sectionsOf(FILE_SCHEMAS[schema]).flatMap((section) => renderSection(section, schema)),
   ].join('\n\n');
   return format(text, { ...(await resolveConfig(path)), filepath: path });
@@ -196,7 +196,7 @@ function defaultText(schema: JsonSchema, statedDefault: string | undefined): str
 
 function typeName(schema: JsonSchema): string {
   const { type, items, anyOf, minimum, maximum } = schema;
-  // A boolean whose only value is `true` also accepts `false`; see docs/files.md.
+  // A boolean whose only value is `true` also accepts `false`; see docs/reference/files.md.
   if (type === 'boolean') return 'boolean';
   const values = schema.const === undefined ? schema.enum : [schema.const];
   if (values !== undefined) return values.map((value) => code(String(value))).join(', ');

@@ -128,7 +128,7 @@ suite('exit codes', () => {
 test('every format of --json is documented', () => {
   const root = join(import.meta.dirname, '../..');
   const types = readFileSync(join(root, 'clients/terminal/documents.ts'), 'utf8');
-  const page = readFileSync(join(root, 'docs/json.md'), 'utf8');
+  const page = readFileSync(join(root, 'docs/reference/json.md'), 'utf8');
   const formats = [...types.matchAll(/^ {2}'([\w-]+\/\d+)':/gm)].map(([, format = '']) => format);
   assert.ok(formats.length > 30);
   assert.deepEqual(

@@ -1,4 +1,4 @@
-/** Uses the Temporal UI in a browser, as docs/stuck-operations.md describes it. */
+/** Uses the Temporal UI in a browser, as docs/operate/troubleshooting.md describes it. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { FrameLocator, Page } from 'playwright-core';

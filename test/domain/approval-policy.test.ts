@@ -153,7 +153,7 @@ test('a user who may only start can stop or retry, but not answer other question
 });
 
 test("the manual's example is a valid policy", () => {
-  const page = readFileSync(join(import.meta.dirname, '../../docs/approvals.md'), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../docs/security/approvals.md'), 'utf8');
   const example = parseYaml(/```yaml\n([^`]*)```/.exec(page)?.[1] ?? '', 'the example', contextSchema);
   const { approvals, people } = example as Record<string, unknown>;
   assert.ok(needsSecondPerson(load(approvals, people), destroy('zone03')));

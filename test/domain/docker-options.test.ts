@@ -200,7 +200,7 @@ test('a refused option is an error, unless 0.1.0 accepted the service', () => {
 });
 
 test('the manual lists every option that is translated, or refused with a reason of its own', () => {
-  const page = readFileSync(new URL('../../docs/services.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/services/containers.md', import.meta.url), 'utf8');
   assert.deepEqual(
     [...TRANSLATIONS.keys(), ...REFUSALS.keys()].filter((name) => !new RegExp(`\`--${name}[\` ]`).test(page)),
     [],

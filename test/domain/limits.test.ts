@@ -1,4 +1,4 @@
-/** The limits in docs/files.md: input at a limit is accepted, and the error beyond it names the limit. */
+/** The limits in docs/reference/files.md: input at a limit is accepted, and the error beyond it names the limit. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -133,8 +133,8 @@ suite('the input of an operation', () => {
   });
 });
 
-test('docs/files.md states every limit', () => {
-  const page = readFileSync(join(import.meta.dirname, '../../docs/files.md'), 'utf8');
+test('docs/reference/files.md states every limit', () => {
+  const page = readFileSync(join(import.meta.dirname, '../../docs/reference/files.md'), 'utf8');
   for (const expected of Object.values(LIMIT_MESSAGES)) {
     const [, figure = '?'] = /limit of ([\d,]+ \w+)/.exec(expected) ?? [];
     assert.ok(page.includes(figure), figure);

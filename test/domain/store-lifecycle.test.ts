@@ -39,7 +39,7 @@ function prefixesInSource(): string[] {
 }
 
 test('the manual says how long each key prefix in the source is kept', () => {
-  const [, section = ''] = read('docs/stored-formats.md').split('## How long objects are kept');
+  const [, section = ''] = read('docs/reference/zone-store.md').split('## How long objects are kept');
   const prefixes = prefixesInSource();
   assert.ok(prefixes.includes('operations/') && prefixes.includes('zones/*/backups/'));
   for (const prefix of prefixes) assert.ok(section.includes(`\`${prefix.replace('*', '<zone>')}\``), prefix);

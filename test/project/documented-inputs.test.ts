@@ -1,4 +1,4 @@
-/** Checks the examples of docs/inputs.md against the JSON Schemas, and against the validation that the workflows use. */
+/** Checks the examples of docs/reference/inputs.md against the JSON Schemas, and against the validation that the workflows use. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import {
 } from '../../domain/operations/hand-written-inputs.ts';
 import { jsonSchemas } from '../../schema/schemas.ts';
 
-const page = readFileSync(join(import.meta.dirname, '../../docs/inputs.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../docs/reference/inputs.md'), 'utf8');
 const schemas = jsonSchemas() as Record<string, z.core.JSONSchema.JSONSchema>;
 
 const COMMAND = /--type (\w+)[^']*'(.*)'/g;

@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import { format, resolveConfig } from 'prettier';
 import { jsonPage } from '../../schema/json-page.ts';
 
-test('docs/json.md matches the types (to update it: node schema/generate.ts)', async () => {
-  const path = join(import.meta.dirname, '../../docs/json.md');
+test('docs/reference/json.md matches the types (to update it: node schema/generate.ts)', async () => {
+  const path = join(import.meta.dirname, '../../docs/reference/json.md');
   const written = await format(jsonPage(), { ...(await resolveConfig(path)), filepath: path });
   assert.equal(readFileSync(path, 'utf8'), written);
 });

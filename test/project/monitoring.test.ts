@@ -32,7 +32,7 @@ test('every metric is documented, and the alerts and dashboard use only existing
   );
   assert.ok(ours.length > 10, ours.join());
   const metrics = [...SDK_METRICS, ...ours];
-  assert.deepEqual(metricsIn('docs/monitoring.md'), metrics);
+  assert.deepEqual(metricsIn('docs/operate/monitoring.md'), metrics);
   const named = metricsIn('examples/monitoring/*', 'examples/images/zone/files/monitoring/*');
   assert.deepEqual(
     named.filter((name) => !metrics.includes(name)),

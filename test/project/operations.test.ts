@@ -1,9 +1,9 @@
-/** Every operation needs a fault injection case, a recorded history for replay, and a documentation page. */
+/** Every operation needs a fault injection case, a recorded history for replay, and a section in the manual. */
 import assert from 'node:assert/strict';
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REFERENCE, referenceText } from '../../docs/operations/generate.ts';
+import { findSection, REFERENCE, referenceText } from '../../docs/reference/operations/generate.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { PARENT_OPERATIONS } from '../operations/harness/parent-operations.ts';
@@ -12,9 +12,6 @@ import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zon
 import { PRESENT, recordedHistories } from '../replay/histories.ts';
 
 const types = Object.keys(operations) as OperationType[];
-const folder = join(import.meta.dirname, '../../docs/operations');
-/** The title of each page names the operations that it describes. */
-const pages = globSync('*.md', { cwd: folder }).map((file) => readFileSync(join(folder, file), 'utf8'));
 
 test('the fault injection harness covers every operation', () => {
   const disturbed = new Set([
@@ -38,15 +35,15 @@ test('every operation has a recorded history of a successful run', () => {
   );
 });
 
-test('every operation has a page with a state diagram and its failure behaviour', () => {
+test('every operation has a section with a state diagram and its failure behaviour', () => {
   const lacking = types.filter((type) => {
-    const about = pages.find((page) => (page.split('\n')[0] ?? '').split(/\W+/).includes(type));
+    const about = findSection(type)?.text;
     return about === undefined || !/```mermaid\nstateDiagram/.test(about) || !/fail/i.test(about);
   });
-  assert.deepEqual(lacking, [], 'write docs/operations/<name>.md');
+  assert.deepEqual(lacking, [], 'add a section to a page in docs/reference/operations/');
 });
 
-test('the operations reference is current (to update it: node docs/operations/generate.ts)', async () => {
+test('the operations reference is current (to update it: node docs/reference/operations/generate.ts)', async () => {
   assert.equal(readFileSync(REFERENCE, 'utf8'), await referenceText());
 });
 

@@ -20,7 +20,7 @@ before(async () => {
   cpSync(root, copy, { recursive: true, filter: (path) => !LEFT_OUT.has(path) });
   symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
   for (const edit of [...TOY_OPERATION, ...TOY_OPTION]) apply(edit);
-  await run('docs/operations/generate.ts');
+  await run('docs/reference/operations/generate.ts');
 });
 after(() => rmSync(copy, { recursive: true, force: true }));
 
@@ -79,7 +79,7 @@ test('every command that starts an operation has the new option, including the n
   assert.ok(commands.length > Object.keys(operations).length, commands.join(', '));
   assert.ok(commands.includes('zone greet'));
   assert.deepEqual(await commandsWith('question-deadline'), commands);
-  const reference = readFileSync(join(copy, 'docs/operations/README.md'), 'utf8');
-  assert.match(reference, /\[GreetZone\]\(greet-zone\.md\)/);
+  const reference = readFileSync(join(copy, 'docs/reference/operations/README.md'), 'utf8');
+  assert.match(reference, /\[GreetZone\]\(greet-zone\.md#greetzone\)/);
   assert.match(reference, /`--mood <text>`/);
 });

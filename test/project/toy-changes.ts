@@ -113,8 +113,10 @@ export async function prepareGreetZone(
 `,
   },
   {
-    path: 'docs/operations/greet-zone.md',
-    text: `# GreetZone
+    path: 'docs/reference/operations/greet-zone.md',
+    text: `# Greetings
+
+## GreetZone
 
 \`\`\`mermaid
 stateDiagram-v2

@@ -1,5 +1,5 @@
 /**
- * The fields of what commands print with `--json`, read from the types of a checkout. Unlike `docs/json.md` it includes the
+ * The fields of what commands print with `--json`, read from the types of a checkout. Unlike `docs/reference/json.md` it includes the
  * plan and the result of each operation, and nested fields at any depth.
  */
 import { globSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type TS from '../../node_modules/typescript-json-schema/node_modules/typescript/lib/typescript.js';
 import { sorted } from './surface.ts';
 
-/** The project's own TypeScript has no compiler API; the one that generates `docs/json.md` has. */
+/** The project's own TypeScript has no compiler API; the one that generates `docs/reference/json.md` has. */
 export const ts = createRequire(import.meta.resolve('typescript-json-schema'))('typescript') as typeof TS;
 
 /** Loads the checkout's own files and zod only: the types of the SDKs take a long time to read. */

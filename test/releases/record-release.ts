@@ -1,4 +1,4 @@
-/** `npm run record-release`: records the samples of the version in `package.json`. See `docs/upgrading.md`. */
+/** `npm run record-release`: records the samples of the version in `package.json`. See `docs/develop/releasing.md`. */
 import { join, relative } from 'node:path';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { recordRelease } from './record.ts';

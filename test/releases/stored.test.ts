@@ -327,7 +327,7 @@ describe('what this checkout stores', () => {
       const readers = JSON.parse(text) as Record<string, z.core.JSONSchema.JSONSchema>;
       for (const document of documentsAmong(samples)) {
         const reader = readers[document.format];
-        // docs/upgrading.md lists these features among the settings that 0.2.0 does not understand.
+        // docs/control-plane/release-notes.md lists these features among the settings that 0.2.0 does not understand.
         const isLaterFeature = release === '0.2.0' && document.path.startsWith('features/');
         if (reader === undefined || isLaterFeature) continue;
         assert.deepEqual(

@@ -11,7 +11,7 @@ import { ServiceHarness } from './harness.ts';
 import { ModelZone } from './model.ts';
 import { TestPrometheus } from './prometheus.ts';
 
-const PAGE = join(import.meta.dirname, '../../docs/operations/rolling-service-update.md');
+const PAGE = join(import.meta.dirname, '../../docs/reference/operations/services.md');
 
 /** The phase of a roll, by the activity that is running. */
 const PHASES: Readonly<Record<string, string>> = {

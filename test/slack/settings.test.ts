@@ -109,7 +109,7 @@ test("Slack's formatting of entities, links, users and channels is decoded", () 
 const root = join(import.meta.dirname, '../..');
 
 test('the policy in the manual is valid', () => {
-  const page = readFileSync(join(root, 'docs/slack.md'), 'utf8');
+  const page = readFileSync(join(root, 'docs/control-plane/slack.md'), 'utf8');
   const blocks = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = '']) => parse(text) as object);
   assert.ok(policySchema.parse(blocks.find((block) => 'channel' in block)).rules.length > 0);
 });

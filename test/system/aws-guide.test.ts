@@ -1,5 +1,5 @@
 /**
- * Follows docs/aws.md against an empty sandbox account: every `$` line of the page runs in a shell, in order, and what the page asks
+ * Follows docs/start/aws.md against an empty sandbox account: every `$` line of the page runs in a shell, in order, and what the page asks
  * for in prose is done at its place. Only addresses and names differ, and `--yes` stands in for the terminal's question.
  */
 import assert from 'node:assert/strict';
@@ -61,7 +61,7 @@ const env = {
   ZONEWRIGHT_POLL_MS: '500',
 };
 
-const commands = readGuide('aws.md', {
+const commands = readGuide('start/aws.md', {
   'eu-central-1': state.region,
   'prod.example.com': DOMAIN,
   'zones.example.com:7234': `${TEMPORAL_SERVICE_ADDRESS}:7233`,
@@ -142,7 +142,7 @@ async function follow(command: string): Promise<string> {
   return printed;
 }
 
-test('the commands of docs/aws.md lead from an empty account to a service that answers', async (t) => {
+test('the commands of docs/start/aws.md lead from an empty account to a service that answers', async (t) => {
   const printed = new Map<string, string>();
   for (const { command } of commands) {
     t.diagnostic(command);

@@ -1,5 +1,5 @@
 /**
- * Builds the Dockerfile and runs docker-compose.yml as docs/compose.md describes, with Podman as the engine and stand-ins
+ * Builds the Dockerfile and runs docker-compose.yml as docs/control-plane/running.md#docker-compose describes, with Podman as the engine and stand-ins
  * for the base images. The tests share one stack, and run in order.
  */
 import assert from 'node:assert/strict';

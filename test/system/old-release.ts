@@ -149,7 +149,7 @@ export class OldRelease {
   }
 
   /**
-   * Steps 1 and 2 of docs/upgrading.md. Calling it again restarts today's processes, with the code as it is then.
+   * Steps 1 and 2 of docs/control-plane/upgrading.md. Calling it again restarts today's processes, with the code as it is then.
    *
    * A sandbox runs all hosts in one process, so the old `workflows` worker first gets a process of its own. That of 0.1.0
    * is only stopped: it has no version, and today's workers cannot run beside it.
@@ -188,7 +188,7 @@ export class OldRelease {
     await this.#start(zoneProxyService);
   }
 
-  /** Step 4 of docs/upgrading.md. */
+  /** Step 4 of docs/control-plane/upgrading.md. */
   async stopOldWorkflows(): Promise<void> {
     await this.#stop('old-workflows');
   }

@@ -1,4 +1,4 @@
-/** Runs every `$` line of docs/tutorial.md unchanged and in order, and compares the results with what the page shows and says. */
+/** Runs every `$` line of docs/start/tutorial.md unchanged and in order, and compares the results with what the page shows and says. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -50,7 +50,7 @@ function patternOf(shown: string): RegExp {
   return new RegExp(`^ *${pattern} *$`, 'm');
 }
 
-describe('docs/tutorial.md', () => {
+describe('docs/start/tutorial.md', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-tutorial-'));
   const results: (GuideCommand & ShellResult)[] = [];
 
@@ -69,7 +69,7 @@ describe('docs/tutorial.md', () => {
       ZONEWRIGHT_SANDBOX_HOME: SANDBOX_HOME,
       no_proxy: '*',
     });
-    for (const { command, shown } of readGuide('tutorial.md')) {
+    for (const { command, shown } of readGuide('start/tutorial.md')) {
       // The page says to try again if the list is empty.
       if (command.endsWith('op list --state blocked'))
         await until('a blocked roll', 90, async () =>

@@ -1,5 +1,5 @@
 /**
- * A zone of 0.1.0 with an open roll and a backup schedule, whose control plane is upgraded as docs/upgrading.md says and which
+ * A zone of 0.1.0 with an open roll and a backup schedule, whose control plane is upgraded as docs/control-plane/upgrading.md says and which
  * is then migrated. 0.1.0 had no watches. Each test builds on those before it.
  */
 import assert from 'node:assert/strict';

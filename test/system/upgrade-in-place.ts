@@ -1,5 +1,5 @@
 /**
- * A zone of 0.2.0 or later with an open roll, a backup schedule and a watch, whose control plane is upgraded as docs/upgrading.md
+ * A zone of 0.2.0 or later with an open roll, a backup schedule and a watch, whose control plane is upgraded as docs/control-plane/upgrading.md
  * says. Its border is never replaced, and every machine boots the old image. Each test builds on those before it.
  */
 import assert from 'node:assert/strict';

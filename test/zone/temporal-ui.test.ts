@@ -1,5 +1,5 @@
 /**
- * A user finds, understands and resolves a stuck roll in the Temporal UI alone. The test saves the README's screenshot;
+ * A user finds, understands and resolves a stuck roll in the Temporal UI alone. The test saves the manual's screenshot;
  * to update it, run `cp test-results/stuck-details.png docs/pictures/`.
  */
 import assert from 'node:assert/strict';

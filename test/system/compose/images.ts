@@ -1,4 +1,4 @@
-/** Makes every image that the Compose test runs, without a registry. docs/compose.md lists what is substituted. */
+/** Makes every image that the Compose test runs, without a registry. docs/develop/testing.md lists what is substituted. */
 import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { cacheFolderOfPackage, ensureCacheFolder } from '../../../toolchain/cache.ts';
