@@ -7,16 +7,33 @@ import type { Command } from 'commander';
 import { buildProgram } from '../../clients/cli/program.ts';
 
 const root = dirname(dirname(import.meta.dirname));
-const PAGES = ['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', 'examples/**/*.md'];
+const PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', 'docs/**/*.md', 'examples/**/*.md'];
 
-/** Extracts commands on their own line or in inline code. Markdown tables escape `|`. */
+/** Commands of the AWS CLI, the Temporal CLI, Node and etcd, whose names are also commands of zonewright. */
+const OTHER_PROGRAMS =
+  /^(aws (configure|iam|kms|sso|sts)\b|temporal (server|workflow)\b|node (--|\S+\.[cm]?[jt]s\b)|etcd --version)/;
+
+/** Extracts commands on their own line of a code block or in inline code. Markdown tables escape `|`. */
 function commandsIn(page: string): string[] {
   const inSentences = page.matchAll(/`(?:npx )?zonewright ([^`]+)`/g);
-  const ownLines = page.matchAll(/^ *(?:\$ )?(?:npx )?zonewright (.+?)(?: {2,}#.*)?$/gm);
+  const codeBlocks = page.match(/```.*?```/gs)?.join('\n') ?? '';
+  const ownLines = codeBlocks.matchAll(/^ *(?:\$ )?(?:npx )?zonewright (.+?)(?: {2,}#.*)?$/gm);
   return [...inSentences, ...ownLines].map(([, words = '']) => words.replaceAll(String.raw`\|`, '|'));
 }
 
-/** Returns what is wrong with a command, if anything. `a|b` lists alternatives, and `[…]` marks optional words. */
+/** Extracts inline code that begins with a command's name and leaves out `zonewright`, such as `zone update --plan`. */
+function shortCommandsIn(program: Command, page: string): string[] {
+  const names = new Set(program.commands.map((command) => command.name()));
+  const prose = page.replaceAll(/```.*?```/gs, '');
+  return [...prose.matchAll(/`([^`]+)`/g)]
+    .map(([, words = '']) => words.replaceAll(String.raw`\|`, '|').replaceAll(/\s+/g, ' '))
+    .filter((text) => names.has(text.split(' ')[0] ?? '') && !OTHER_PROGRAMS.test(text));
+}
+
+/**
+ * Returns what is wrong with a command, if anything. `a|b` lists alternatives, `[…]` marks optional words, and `--keep-…`
+ * stands for the options that begin so.
+ */
 function problemOf(program: Command, text: string): string | undefined {
   const words = text
     .replaceAll(/'[^']*'|"[^"]*"/g, 'TEXT')
@@ -50,7 +67,9 @@ function problemOfArguments(command: Command, words: readonly string[]): string 
       continue;
     }
     const [name = '', value] = word.split('=');
-    const option = command.options.find(({ long }) => long === name);
+    const option = command.options.find(({ long = '' }) =>
+      name.endsWith('…') ? long.startsWith(name.slice(0, -1)) : long === name,
+    );
     if (option === undefined) return `"${command.name()}" has no option "${name}"`;
     if (!option.isBoolean() && value === undefined && !option.optional) rest.shift();
   }
@@ -59,10 +78,11 @@ function problemOfArguments(command: Command, words: readonly string[]): string 
 
 test('every command in the docs is valid', () => {
   const program = buildProgram();
-  const documented = globSync(PAGES, { cwd: root }).flatMap((page) =>
-    commandsIn(readFileSync(join(root, page), 'utf8')).map((text) => ({ page, text })),
-  );
-  assert.ok(documented.length > 30, `only ${documented.length} found`);
+  const documented = globSync(PAGES, { cwd: root }).flatMap((page) => {
+    const markdown = readFileSync(join(root, page), 'utf8');
+    return [...commandsIn(markdown), ...shortCommandsIn(program, markdown)].map((text) => ({ page, text }));
+  });
+  assert.ok(documented.length > 300, `only ${documented.length} found`);
   const wrong = documented
     .map(({ page, text }) => ({ page, text, fault: problemOf(program, text) }))
     .filter(({ fault }) => fault !== undefined);
@@ -107,4 +127,10 @@ test('the check detects unknown commands, unknown options and extra arguments', 
   assert.match(problemOf(program, 'zone paint zone03') ?? '', /no command "paint"/);
   assert.match(problemOf(program, 'zone destroy zone03 --softly') ?? '', /no option "--softly"/);
   assert.match(problemOf(program, 'zone destroy zone03 zone04') ?? '', /takes no "zone04"/);
+});
+
+test('the check finds commands without the prefix, and leaves out those of other programs', () => {
+  const page =
+    'Run `zone migrate`, `aws sso login`, `node workers/main.ts` and `op\nlist` in the `zoneProxy`.';
+  assert.deepEqual(shortCommandsIn(buildProgram(), page), ['zone migrate', 'op list']);
 });
