@@ -5,7 +5,7 @@ import { join } from 'node:path';
 const GENERATORS = [
   'schema/operation-traits.ts',
   'schema/generate.ts',
-  'docs/operations/generate.ts',
+  'docs/reference/operations/generate.ts',
   'docs/pictures/architecture.ts',
   'docs/reference/generate-cli.ts',
   'docs/reference/generate-files.ts',

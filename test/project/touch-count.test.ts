@@ -22,7 +22,7 @@ before(async () => {
   for (const edit of [...TOY_OPERATION, ...TOY_OPTION, TOY_TEST]) apply(edit);
   await run('schema/operation-traits.ts');
   await run('schema/generate.ts');
-  await run('docs/operations/generate.ts');
+  await run('docs/reference/operations/generate.ts');
 });
 after(() => rmSync(copy, { recursive: true, force: true }));
 
@@ -81,7 +81,7 @@ test('every command that starts an operation has the new option, including the n
   assert.ok(commands.length > Object.keys(operations).length, commands.join(', '));
   assert.ok(commands.includes('zone greet'));
   assert.deepEqual(await commandsWith('question-deadline'), commands);
-  const reference = readFileSync(join(copy, 'docs/operations/README.md'), 'utf8');
-  assert.match(reference, /\[GreetZone\]\(greet-zone\.md\)/);
+  const reference = readFileSync(join(copy, 'docs/reference/operations/README.md'), 'utf8');
+  assert.match(reference, /\[GreetZone\]\(greet-zone\.md#greetzone\)/);
   assert.match(reference, /`--mood <text>`/);
 });

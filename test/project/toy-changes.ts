@@ -95,8 +95,10 @@ export async function prepare(
 `,
   },
   {
-    path: 'docs/operations/greet-zone.md',
-    text: `# GreetZone
+    path: 'docs/reference/operations/greet-zone.md',
+    text: `# Greetings
+
+## GreetZone
 
 \`\`\`mermaid
 stateDiagram-v2
