@@ -1,5 +1,5 @@
 # zonewright's control plane: Temporal with PostgreSQL and its UI, one container for each worker role, and the zone proxy.
-# Settings come from `.env` and from your context. The manual is docs/compose.md.
+# Settings come from `.env` and from your context. The manual is docs/control-plane/running.md#docker-compose.
 #
 #   cp .env.example .env    # and fill it in
 #   docker compose up --build --detach

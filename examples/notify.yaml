@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../schema/notify.schema.json
-# Notification receivers (docs/monitoring.md#notifications). Copy this file and replace the placeholder receivers.
+# Notification receivers (docs/operate/monitoring.md#notifications). Copy this file and replace the placeholder receivers.
 receivers:
   on-call:
     webhook: { url: 'https://on-call.example.com/zonewright', secret: ON_CALL_SECRET }

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../schema/slack-policy.schema.json
-# Permissions of Slack users and groups (docs/slack.md). Copy this file and replace the placeholder ids.
+# Permissions of Slack users and groups (docs/control-plane/slack.md). Copy this file and replace the placeholder ids.
 channel: C000EXAMPLE
 # The folder with the zone files, services files and recipes that commands may name.
 # files: /etc/zonewright/files

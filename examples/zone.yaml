@@ -19,7 +19,7 @@ kubernetes:
   version: 1.34.3 # 1.33 to 1.36; the sandbox can get this one prebuilt
   podCidr: 10.64.0.0/16 # each worker node gets a /24
   serviceCidr: 10.96.0.0/16
-  # hardened: false # on by default: audit log, no anonymous access, a limited border; docs/security.md
+  # hardened: false # on by default: audit log, no anonymous access, a limited border; docs/security/model.md
 
 network:
   nat: single # or: per-availability-zone
@@ -46,7 +46,7 @@ workers:
       example.com/pool: general
   # - { instanceType: r6i.large, count: 1, pods: false } # gets a DNS name and is monitored, but runs no pods
 
-backups: # scheduled etcd backups: docs/backups.md
+backups: # scheduled etcd backups: docs/operate/backups.md
   cron: '30 2 * * *' # or an interval, such as "every: 1h"
   # timeZone: Europe/Berlin # default: UTC
   # keep: { daily: 14, monthly: 12 }
@@ -54,24 +54,24 @@ backups: # scheduled etcd backups: docs/backups.md
 # api: { by: load-balancer, from: [192.0.2.0/24] } # kubectl without a tunnel
 # tags: { team: platform } # added to every AWS resource that supports tags
 
-# selfReplace: {} # automatically replace stopped or unresponsive machines: docs/zones.md
+# selfReplace: {} # automatically replace stopped or unresponsive machines: docs/operate/health.md
 
-# https: # serve public names over HTTPS with Let's Encrypt certificates: docs/https.md
+# https: # serve public names over HTTPS with Let's Encrypt certificates: docs/services/https.md
 #   contact: ops@example.com
 #   challenge: dns # one wildcard certificate
-# signIn: # the OpenID provider for services that require sign-in: docs/https.md
+# signIn: # the OpenID provider for services that require sign-in: docs/services/https.md
 #   issuer: https://id.example.com
 #   clientId: zone03
 #   emailDomains: [example.com]
 
-# router: every-node # also run a router on each worker node: docs/discovery.md#a-router-on-every-node
+# router: every-node # also run a router on each worker node: docs/services/routing.md#a-router-on-every-node
 
 dns:
   ttlSeconds: 60
   # privateZone: true # also publish machine names in a Route 53 private hosted zone
 
-# resources: # Kubernetes manifests and Helm charts to install when the zone is created: docs/zones.md
+# resources: # Kubernetes manifests and Helm charts to install when the zone is created: docs/zones/add-ons.md
 #   - { name: web, path: resources/team-web.yaml }
 
-# monitoring: true # Prometheus and Alertmanager on the border: docs/monitoring.md
+# monitoring: true # Prometheus and Alertmanager on the border: docs/operate/monitoring.md
 # alerts: [{ webhook: 'https://alerts.example.com/' }] # receivers of the zone's alerts

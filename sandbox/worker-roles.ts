@@ -1,4 +1,4 @@
-/** Creates the IAM roles of the sandbox's Temporal workers, as docs/aws.md describes for a real account. */
+/** Creates the IAM roles of the sandbox's Temporal workers, as docs/start/aws.md describes for a real account. */
 import {
   AttachRolePolicyCommand,
   CreatePolicyCommand,

@@ -58,7 +58,7 @@ export interface StartOptions {
   readonly ask?: boolean | undefined;
   /** What to do when a step fails (default: `ask`). */
   readonly onFailure?: 'ask' | 'roll-back' | 'keep' | undefined;
-  /** How long a question waits for an answer before its default applies, e.g. `2h` (default: `24h`). */
+  /** How long a question waits for an answer before its default applies, e.g. `2h` (default: `15m` for services, otherwise `24h`). */
   readonly questionDeadline?: string | undefined;
   /** Idempotency key. If the latest operation with the same workflow id has this key, it is returned instead. */
   readonly requestId?: string | undefined;

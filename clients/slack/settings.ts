@@ -29,7 +29,7 @@ export function slackSettings(env: ProcessEnvironment = process.env): SlackSetti
   const botToken = required(env, 'SLACK_BOT_TOKEN', 'the token of the bot user (xoxb-…)');
   const policyFile = env['ZONEWRIGHT_SLACK_POLICY'];
   if (!policyFile)
-    throw missing('ZONEWRIGHT_SLACK_POLICY', 'the path of the policy file (see docs/slack.md)');
+    throw missing('ZONEWRIGHT_SLACK_POLICY', 'the path of the policy file (see docs/control-plane/slack.md)');
   const apiUrl = env['SLACK_API_URL'];
   if (apiUrl && !/^https?:$/.test(URL.parse(apiUrl)?.protocol ?? '')) {
     throw new ClientError('usage', `Cannot use SLACK_API_URL "${apiUrl}"`, {

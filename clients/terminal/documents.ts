@@ -1,6 +1,6 @@
 /**
  * The documents that commands print with `--json`, keyed by `format`. The version number increases when a field is removed
- * or changes its meaning; fields may be added at any time. `node schema/generate.ts` generates `docs/json.md` from this file.
+ * or changes its meaning; fields may be added at any time. `node schema/generate.ts` generates `docs/reference/json.md` from this file.
  */
 import type { PayloadKeySettings } from '../../domain/payload-encryption.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';

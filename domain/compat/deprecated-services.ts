@@ -1,4 +1,4 @@
-/** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/upgrading.md` lists it. */
+/** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/control-plane/release-notes.md` lists it. */
 import { isMachineName } from '../discovery/names.ts';
 import { InvalidInput } from '../errors.ts';
 import { defaultSoakSeconds } from '../services/plan/rollout-settings.ts';

@@ -1,5 +1,5 @@
 /**
- * Limits on what users write; docs/files.md lists them. They apply where input enters, and never to stored documents or
+ * Limits on what users write; docs/reference/files.md lists them. They apply where input enters, and never to stored documents or
  * to histories that are replayed.
  */
 import type { InputIssue } from '../errors.ts';

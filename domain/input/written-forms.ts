@@ -1,6 +1,6 @@
 /**
  * Accepts alternative spellings of values in user files, such as a quoted number, depending on the type that the schema
- * expects; docs/files.md lists them. The schemas stay strict, because they also read workflow inputs and stored data.
+ * expects; docs/reference/files.md lists them. The schemas stay strict, because they also read workflow inputs and stored data.
  */
 import { z } from 'zod';
 import { unwrapSchema } from './known-keys.ts';

@@ -1,4 +1,4 @@
-/** Which HTTP proxy a request goes through. Every outbound HTTP client asks here; docs/proxy.md describes the rules. */
+/** Which HTTP proxy a request goes through. Every outbound HTTP client asks here; docs/start/install.md#http-proxies describes the rules. */
 import ipaddr from 'ipaddr.js';
 import { InvalidInput } from '../errors.ts';
 

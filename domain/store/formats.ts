@@ -1,4 +1,4 @@
-/** Reads documents that another release may have written. The formats and rules are in docs/stored-formats.md. */
+/** Reads documents that another release may have written. The formats and rules are in docs/develop/stored-formats.md. */
 import { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { parse } from '../input/parse.ts';

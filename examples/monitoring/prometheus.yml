@@ -1,4 +1,4 @@
-# Prometheus configuration for zonewright. docs/monitoring.md describes the metrics.
+# Prometheus configuration for zonewright. docs/operate/monitoring.md describes the metrics.
 rule_files: [alerts.yml]
 scrape_configs:
   # "zonewright metrics serve": one process per environment.

@@ -1,5 +1,5 @@
 # Blocks all connections to and from the pods of a namespace, except DNS queries. Further policies allow what they need.
-# Services run in the namespace "default". Routers and health checks still reach them: see docs/network-policy.md.
+# Services run in the namespace "default". Routers and health checks still reach them: see docs/security/network-policies.md.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: default-deny }

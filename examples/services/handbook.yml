@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
 # Pages for signed-in users only. The router handles sign-in and passes the user in a header.
-# Needs a zone with "https" and "signIn": docs/https.md
+# Needs a zone with "https" and "signIn": docs/services/https.md
 handbook:
   num_instances: 1
   public_endpoints:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
 # End-to-end TLS. Browsers verify the router's public certificate, and the router verifies each instance's certificate
-# from the zone's CA. Needs a zone with "https": docs/https.md
+# from the zone's CA. Needs a zone with "https": docs/services/https.md
 site:
   num_instances: 2
   service_credentials:

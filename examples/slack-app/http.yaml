@@ -1,4 +1,4 @@
-# Slack app manifest for a bot that receives requests over HTTPS. See docs/slack.md.
+# Slack app manifest for a bot that receives requests over HTTPS. See docs/control-plane/slack.md.
 # Replace zonewright.example.com with the public address of your bot, in both places.
 display_information:
   name: zonewright

@@ -1,4 +1,4 @@
-# Slack app manifest for a bot in Socket Mode, which needs no inbound connections. See docs/slack.md.
+# Slack app manifest for a bot in Socket Mode, which needs no inbound connections. See docs/control-plane/slack.md.
 # A manifest cannot create the app-level token: generate one with the scope connections:write under Basic Information.
 display_information:
   name: zonewright

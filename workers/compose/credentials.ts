@@ -48,7 +48,7 @@ function readKey(env: Variables, prefix: string): AwsKey | undefined {
 export function separateKeys(env: Variables, workflowsCallsAws: boolean): AwsKeys {
   const keys: AwsKeys = {};
   const nameOf = (service: Service): string => `${VARIABLE_PREFIXES[service]}AWS_ACCESS_KEY_ID`;
-  const expectation = 'a separate AWS key for each service; see docs/compose.md';
+  const expectation = 'a separate AWS key for each service; see docs/control-plane/running.md#docker-compose';
   for (const service of SERVICES) {
     const key = readKey(env, VARIABLE_PREFIXES[service]);
     const twin = key && SERVICES.find((other) => keys[other]?.id === key.id);

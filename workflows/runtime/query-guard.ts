@@ -3,7 +3,7 @@
  * since the last workflow task outside any task, and caches that state. A signal that arrives before the next task is
  * then handled in a different order than in a replay, and the operation is stuck on a nondeterminism error.
  * This interceptor fails the next task once, so that the SDK drops the cached state and replays the history.
- * See docs/decisions/0007-discard-state-advanced-by-a-query.md.
+ * See docs/develop/decisions/0007-discard-state-advanced-by-a-query.md.
  */
 import type { WorkflowInterceptorsFactory } from '@temporalio/workflow';
 

@@ -153,7 +153,7 @@ const sandboxSteps = (project: Project): string[] => [
 
 const awsSteps = (project: Project): string[] => [
   'Check "temporal" and "zoneProxy" in the context: zones must be able to reach the machine that runs',
-  '"serve" at "zoneProxy.address". Next steps (details in docs/aws.md):',
+  '"serve" at "zoneProxy.address". Next steps (details in docs/start/aws.md):',
   ...formatCommandsWithComments([
     [commandLine(['context', 'use', project.context]), 'select the context'],
     [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],

@@ -1,4 +1,4 @@
-/** What each option of `docker run` becomes, or why it is refused. `docs/services.md` lists the same. */
+/** What each option of `docker run` becomes, or why it is refused. `docs/services/containers.md` lists the same. */
 import { z } from 'zod';
 import { findClaimConflicts } from '../../discovery/claims.ts';
 import { isCleanAbsolutePath, isWithinFolders } from '../../zone/spec/host-paths.ts';

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../schema/recipe.schema.json
 # The built-in recipe, "builtin:zone". Borders, directors and worker nodes all boot from this image; user data sets their role.
-# To customize it, write a recipe with "extends: builtin:zone". See docs/images.md.
+# To customize it, write a recipe with "extends: builtin:zone". See docs/zones/images.md.
 name: zone
 architecture: x86_64
 instanceType: m6i.large
@@ -55,7 +55,7 @@ files:
   - { to: /etc/chrony/sources.d/zonewright.sources, path: files/clock.sources }
   - { to: /etc/systemd/system/cri-containerd-.scope.d/zonewright.conf, path: files/pods-last.conf }
   - { to: /etc/containerd/certs.d/registry.zone.local/hosts.toml, path: files/registry.toml }
-  # To preload container images on every node, add a folder of "docker save" archives. See docs/services.md.
+  # To preload container images on every node, add a folder of "docker save" archives. See docs/services/containers.md.
   # - { to: /usr/share/zonewright/images, path: images }
   # For zones with "monitoring: true".
   - { to: /usr/local/bin/node-exporter, tool: node-exporter, mode: '0755', for: monitoring }

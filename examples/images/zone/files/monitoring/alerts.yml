@@ -55,7 +55,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.service }} stores more than 64 MB in the discovery etcd and has lost write access'
-          do: 'zonewright zone show {{ $externalLabels.zone }}; see docs/services.md for how to restore write access'
+          do: 'zonewright zone show {{ $externalLabels.zone }}; see docs/services/containers.md for how to restore write access'
 
       - alert: DiskFull
         expr: node_filesystem_avail_bytes{fstype!~"tmpfs|overlay|squashfs"} < 0.1 * node_filesystem_size_bytes
