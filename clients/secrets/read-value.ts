@@ -35,15 +35,19 @@ async function fromFile(file: string): Promise<Uint8Array> {
   }
 }
 
-/** Reads a secret from stdin without its trailing newline. Refuses a terminal, which would echo the value. */
+/** Reads a secret from stdin. Refuses a terminal, which would echo the value. */
 async function fromStdin(name: string): Promise<Uint8Array> {
   if (process.stdin.isTTY)
     throw new ClientError(EXIT.usage, `Cannot read the value of "${name}" from a terminal`, {
       expectation: `the value on stdin, e.g. "pass show ${name} | zonewright secret set ${name}", or --file`,
     });
-  const value = await buffer(process.stdin);
-  const ends = value.at(-1) === 0x0a ? (value.at(-2) === 0x0d ? 2 : 1) : 0;
-  return value.subarray(0, value.length - ends);
+  return withoutEchoedNewline(await buffer(process.stdin));
+}
+
+/** Removes the newline that `echo` adds to one line. Several lines are a file, such as a key, which needs its last one. */
+function withoutEchoedNewline(value: Uint8Array): Uint8Array {
+  if (value.indexOf(0x0a) !== value.length - 1) return value;
+  return value.subarray(0, value.at(-2) === 0x0d ? -2 : -1);
 }
 
 function isText(bytes: Uint8Array): boolean {

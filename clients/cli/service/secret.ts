@@ -13,7 +13,7 @@ export function addSecretCommands(program: CliCommand): void {
     .argument('<secret>', NAME)
     .option(
       '--file <file>',
-      'read the exact value from this file (default: stdin, without the trailing newline)',
+      'read the exact value from this file (default: stdin; a single line loses its newline)',
     )
     .description('encrypt and store a secret; the next "service apply" delivers it to services')
     .example('secret set database-password --file password.txt')
