@@ -3,6 +3,7 @@ import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { modulePath } from '../../bin/installation.ts';
 import { configHome } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
 import { dataFolder } from './data-folder.ts';
 import type { ServeSettings } from './processes.ts';
 
@@ -25,6 +26,14 @@ const escapeSpecifiers = (text: string): string => text.replaceAll('%', '%%');
 /** Quotes a word as systemd.syntax(7) describes. Its escapes include those of JSON. */
 const quote = (word: string): string =>
   /^[\w@+=:,./-]+$/.test(word) ? word : escapeSpecifiers(JSON.stringify(word));
+
+/** A path for a setting that has no quoting. @throws {ClientError} if systemd would read another path, or a new setting */
+function unquotedPath(path: string): string {
+  if (!/\p{Cc}|[\\ ]$/u.test(path)) return escapeSpecifiers(path);
+  throw new ClientError(EXIT.usage, `Cannot write the path ${JSON.stringify(path)} into a systemd unit`, {
+    expectation: 'a folder whose name has no control character, and does not end with a space or a backslash',
+  });
+}
 
 /** Returns a unit that runs `serve` with these settings, as the current user and in the current directory. */
 export function renderSystemdUnit({
@@ -55,10 +64,10 @@ After=network-online.target
 
 [Service]
 User=${userInfo().username}
-WorkingDirectory=${escapeSpecifiers(process.cwd())}
+WorkingDirectory=${unquotedPath(process.cwd())}
 ${variables.map((variable) => `Environment=${quote(variable)}`).join('\n')}
 # Optional, for secrets such as SLACK_BOT_TOKEN.
-EnvironmentFile=-${escapeSpecifiers(join(dataFolder(context.name), 'serve.env'))}
+EnvironmentFile=-${unquotedPath(join(dataFolder(context.name), 'serve.env'))}
 ExecStart=${command.map((word) => quote(word).replaceAll('$', () => '$$')).join(' ')}
 Restart=always
 RestartSec=5
