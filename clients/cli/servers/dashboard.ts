@@ -4,13 +4,18 @@ import type { CliCommandRunner } from '../../dashboard/commands.ts';
 import type { Document } from '../../terminal/documents.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { waitForShutdownSignal } from '../../shutdown-signal.ts';
-import { parsePort } from '../shared/numbers.ts';
+import { integerParser } from '../shared/numbers.ts';
 import { runCommand } from '../run.ts';
 
 export function addDashboardCommand(program: CliCommand, buildProgram: () => CliCommand): void {
   program
     .command('dashboard')
-    .option('--port <port>', 'local port; 0 picks a free one', parsePort, 0)
+    .option(
+      '--port <port>',
+      'local port; 0 picks a free one',
+      integerParser(0, 65_535, 'a port from 0 to 65535'),
+      0,
+    )
     .description('serve a read-only web dashboard of zones and operations')
     .example('dashboard --port 8080')
     .action(
