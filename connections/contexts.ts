@@ -16,9 +16,10 @@ import {
 } from '../domain/context.ts';
 import { contextDeprecationNotes, withHttpUiUrl } from '../domain/compat/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
+import { sourceTextOf } from '../domain/input/written-forms.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
-import { printDeprecationWarning } from './deprecation.ts';
+import { printDeprecationWarning, printWarning } from './deprecation.ts';
 import { ClientError, EXIT } from './errors.ts';
 import { readFileUpToLimit } from './read-limited.ts';
 
@@ -127,7 +128,16 @@ function fileContext(name: string): ZonewrightContext {
 
 function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
-  const context = parse(contextSchema, parseYaml(readFileUpToLimit(path), where, contextSchema), where);
+  return contextFromDocument(name, parseYaml(readFileUpToLimit(path), where, contextSchema), where);
+}
+
+/** Validates a context file that `parseYaml` has read with `contextSchema`. @throws {InvalidInput} */
+export function contextFromDocument(name: string, document: unknown, where: string): ZonewrightContext {
+  const context = parse(contextSchema, document, where);
+  if (context.approvals === undefined && sourceTextOf(document, 'approvals') === '')
+    printWarning(
+      `warning: "approvals" in context "${name}" is empty, so every user may start and approve every operation; write "approvals: false" if that is intended`,
+    );
   for (const note of contextDeprecationNotes(name, context.temporal)) printDeprecationWarning(note);
   return { name, ...context, temporal: withHttpUiUrl(context.temporal) };
 }

@@ -62,6 +62,8 @@ export class ZonewrightError extends Error {
 export interface InputIssue {
   /** The location of the invalid value, e.g. `examples/zone.yaml: workers[0].count`. */
   readonly path: string;
+  /** The line in the user's file, counted from 1. Absent if the input is not a file. */
+  readonly line?: number | undefined;
   readonly value: unknown;
   /**
    * The value as the user typed it, where parsing changed it (`1.30` is read as 1.3). Messages show this instead of
@@ -74,11 +76,14 @@ export interface InputIssue {
 
 /** Bad input: refused before anything starts. */
 export class InvalidInput extends ZonewrightError {
+  /** The file or input that the issues are about. */
+  readonly what: string;
   readonly issues: readonly InputIssue[];
 
   constructor(what: string, issues: readonly InputIssue[], options: ZonewrightErrorOptions = {}) {
     const shown = issues.map(withoutSecrets);
     super('InvalidInput', messageOf(what, shown), { ...options, details: { issues: shown } });
+    this.what = redactUrls(what);
     this.issues = shown;
   }
 }
@@ -107,9 +112,8 @@ const LONGEST_MESSAGE = 2_000;
 
 function messageOf(what: string, issues: readonly InputIssue[]): string {
   let message = `Cannot use ${truncate(printable(what), 300)}`;
-  for (const [at, { path, value, source, expected }] of issues.entries()) {
-    const given = `${truncate(printable(path), 200)}: ${truncate(printable(source ?? show(value)), 200)}`;
-    const line = `\n  ${given} — expected ${truncate(printableMessage(expected), 800)}`;
+  for (const [at, issue] of issues.entries()) {
+    const line = `\n  ${issue.line === undefined ? '' : `line ${issue.line}: `}${issueText(issue)}`;
     if (message.length + line.length > LONGEST_MESSAGE - 30)
       return `${message}\n  … and ${issues.length - at} more`;
     message += line;
@@ -117,9 +121,15 @@ function messageOf(what: string, issues: readonly InputIssue[]): string {
   return message;
 }
 
+/** Describes an issue in one line, without its line number. */
+export function issueText({ path, value, source, expected }: InputIssue): string {
+  const given = `${truncate(printable(path), 200)}: ${truncate(printable(source ?? show(value)), 200)}`;
+  return `${given} — expected ${truncate(printableMessage(expected), 800)}`;
+}
+
 const show = (value: unknown): string => (value === undefined ? '(missing)' : JSON.stringify(value));
 
-type Checks<T extends readonly unknown[]> = { readonly [K in keyof T]: () => T[K] | Promise<T[K]> };
+export type Checks<T extends readonly unknown[]> = { readonly [K in keyof T]: () => T[K] | Promise<T[K]> };
 
 /**
  * Runs all checks in order, so that the user sees every problem at once.

@@ -4,6 +4,7 @@ import { childSchemas } from '../domain/input/known-keys.ts';
 import {
   treatsFalseAsOmitted,
   emptySectionValue,
+  isAmbiguousIfEmpty,
   isZoneNumberSchema,
   QUOTED_NUMBER,
   ZONE_NAME,
@@ -64,6 +65,8 @@ function scalarForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema[] 
 }
 
 const sectionForms = (schema: z.core.$ZodType, key: string): JsonSchema[] => [
-  ...(emptySectionValue([schema]) === null ? [] : [{ type: 'null' } as const]),
+  ...(emptySectionValue([schema]) === null || isAmbiguousIfEmpty([schema], key)
+    ? []
+    : [{ type: 'null' } as const]),
   ...(treatsFalseAsOmitted([schema], key) ? [{ const: false }] : []),
 ];

@@ -2,6 +2,7 @@ import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { invisibleCharacterIn, nearestWord } from '../text/spelling.ts';
 import { knownKeys } from './known-keys.ts';
+import { withLineNumbers } from './line-numbers.ts';
 import { sourceTextOf } from './written-forms.ts';
 
 /**
@@ -13,10 +14,8 @@ import { sourceTextOf } from './written-forms.ts';
 export function parse<S extends z.ZodType>(schema: S, value: unknown, what: string): z.output<S> {
   const result = schema.safeParse(value);
   if (result.success) return result.data;
-  throw new InvalidInput(
-    what,
-    result.error.issues.flatMap((issue) => describeIssue(issue, value, schema)),
-  );
+  const issues = result.error.issues.flatMap((issue) => describeIssue(issue, value, schema));
+  throw withLineNumbers(new InvalidInput(what, issues), value);
 }
 
 /** The top-level keys that already have an issue. Cross-field rules skip them. */
@@ -71,7 +70,7 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
 function nullCause(source: string | undefined): string {
   if (source === undefined) return '';
   return source === ''
-    ? '; it has no value: write one ("" is empty text, [] an empty list), or remove it'
+    ? '; it has no value: write one ("" is empty text, [] an empty list, {} a section with its defaults), or remove it'
     : `; YAML reads ${source} as no value: put it in quotes if it is text`;
 }
 

@@ -15,7 +15,12 @@ export const QUOTED_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?$/;
 export const ZONE_NAME = /^zone(\d\d)$/;
 
 /** Optional sections that must not be set to `false`, because what they configure cannot be turned off. */
-const NEVER_OFF = new Set(['health', 'strategy', 'rootVolume', 'etcdVolume', 'source']);
+const NEVER_OFF = new Set(
+  'certificates error_threshold etcdVolume health keep rootVolume router source strategy'.split(' '),
+);
+
+/** Optional sections that `{}` turns on. If one is empty, it could mean on or off. */
+const SWITCHES = new Set(['apiServer', 'canary', 'dataVolume', 'selfReplace', 'tls']);
 
 const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();
 
@@ -79,6 +84,16 @@ export function coerceField(schemas: readonly Schema[], key: string, value: unkn
   if (value === null) return emptySectionValue(schemas);
   const isOff = (value === false || value === 'false') && treatsFalseAsOmitted(schemas, key);
   return isOff && parsedBy(schemas, value) === undefined ? undefined : value;
+}
+
+/**
+ * True if a key whose entries are all commented out must not count as omitted. An omitted allow-list or filter allows
+ * everything, which is the opposite of what removing its last entry asks for.
+ */
+export function isAmbiguousIfEmpty(schemas: readonly Schema[], key: string): boolean {
+  if (!expects(schemas, 'array')) return SWITCHES.has(key) && expects(schemas, 'object');
+  // `dns.forwarding.allow` is the only allow-list that can be `[]`, and a receiver's `command` is not a filter.
+  return key === 'allow' || (key !== 'command' && parsedBy(schemas, []) === undefined);
 }
 
 /** Interprets a YAML key without a value: `undefined` if it equals an omitted key, `[]` for a list, else `null`. */

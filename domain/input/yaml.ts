@@ -7,6 +7,7 @@ import {
   isMap,
   isScalar,
   isSeq,
+  LineCounter,
   Parser,
   type CST,
   type Document,
@@ -19,7 +20,8 @@ import { InvalidInput, type InputIssue } from '../errors.ts';
 import { invisibleCharacterIn } from '../text/spelling.ts';
 import { childSchemas } from './known-keys.ts';
 import { USER_INPUT_LIMITS, RESERVED_KEY_MESSAGE, LIMIT_MESSAGES } from './limits.ts';
-import { coerceField, rememberYamlSourceText, coerceScalar } from './written-forms.ts';
+import { rememberLines, type LineFinder } from './line-numbers.ts';
+import { coerceField, rememberYamlSourceText, coerceScalar, isAmbiguousIfEmpty } from './written-forms.ts';
 import { tokenizeYamlWithinLimits, type ExpandedNodeSize } from './yaml-limits.ts';
 
 type Schema = z.core.$ZodType;
@@ -50,11 +52,20 @@ export function parseYamlDocuments(source: string | Uint8Array, where: string, s
   return read(source, where, schema, Infinity);
 }
 
+/**
+ * `parseYaml` for a document inside an operation's input, which has already been parsed as JSON. It has no lines, and
+ * the text of its numbers is lost: 1.1 may have been written as `1.10`, so only whole numbers are accepted as text.
+ */
+export function parseInlineDocument(contents: object, where: string, schema?: Schema): unknown {
+  return read(JSON.stringify(contents), where, schema, 1, true)[0] ?? null;
+}
+
 function read(
   source: string | Uint8Array,
   where: string,
   schema: Schema | undefined,
   maxDocuments: number,
+  isInline = false,
 ): unknown[] {
   if (source.length > USER_INPUT_LIMITS.fileBytes)
     throw new InvalidInput(where, [{ path: 'file', value: where, expected: LIMIT_MESSAGES.fileBytes }]);
@@ -65,7 +76,7 @@ function read(
   const composer = new Composer({ merge: true, resolveKnownTags: false, uniqueKeys: false });
   const all = [...composer.compose(tokensOf(text, refuse), true, text.length)];
   const documents = all.filter((document) => !isEmpty(document));
-  const tree = new Tree(refuse, schema !== undefined);
+  const tree = new Tree(refuse, schema !== undefined, isInline);
   for (const { contents } of documents) tree.add(contents);
   const problems = [
     ...all.flatMap(syntaxProblems),
@@ -75,7 +86,26 @@ function read(
     ...tree.problems,
   ];
   if (problems.length > 0) throw refuse([...problems, ...noBreakSpaceIn(text)]);
-  return documents.map(({ contents }) => tree.value(contents, schema === undefined ? [] : [schema]));
+  const lineAt = lineCounter(text);
+  return documents.map(({ contents }) => {
+    const value = tree.value(contents, schema === undefined ? [] : [schema]);
+    const finder: LineFinder = (path) => lineAt(tree.offsetOfPath(contents, path));
+    if (!isInline) rememberLines(value, finder);
+    return value;
+  });
+}
+
+/** Returns a function that converts an offset to a line number. It scans the text only once it is called. */
+function lineCounter(text: string): (offset: number) => number {
+  let counter: LineCounter | undefined;
+  return (offset) => {
+    if (counter === undefined) {
+      counter = new LineCounter();
+      counter.addNewLine(0);
+      for (const { index } of text.matchAll(/\n/g)) counter.addNewLine(index + 1);
+    }
+    return counter.linePos(offset).line;
+  };
 }
 
 /** Detects the byte order mark with which Windows saves UTF-16. */
@@ -157,15 +187,17 @@ class Tree {
   readonly #targets = new Map<unknown, Node>();
   /** The sizes of anchored nodes, once they are complete. */
   readonly #sizes = new Map<Node, ExpandedNodeSize>();
-  readonly #fields = new Map<unknown, ReadonlyMap<string, unknown>>();
+  readonly #fields = new Map<unknown, ReadonlyMap<string, Pair>>();
   readonly #refuse: Refuse;
   readonly #hasSchema: boolean;
+  readonly #isInline: boolean;
   #values = 0;
   #characters = 0;
 
-  constructor(refuse: Refuse, hasSchema: boolean) {
+  constructor(refuse: Refuse, hasSchema: boolean, isInline: boolean) {
     this.#refuse = refuse;
     this.#hasSchema = hasSchema;
+    this.#isInline = isInline;
   }
 
   /** Resolves the aliases of one YAML document and checks its size against the limits. */
@@ -176,7 +208,10 @@ class Tree {
 
   value(written: unknown, schemas: readonly Schema[]): unknown {
     const node = this.#resolved(written);
-    if (isScalar(node)) return coerceScalar(schemas, node.value, node.source ?? '');
+    if (isScalar(node)) {
+      const isInexact = this.#isInline && typeof node.value === 'number' && !Number.isSafeInteger(node.value);
+      return isInexact ? node.value : coerceScalar(schemas, node.value, node.source ?? '');
+    }
     if (isSeq(node)) {
       const entry = childSchemas(schemas, 0);
       const list = node.items.map((item) => this.value(item, entry));
@@ -185,13 +220,32 @@ class Tree {
     }
     const fields = this.#fields.get(node);
     if (fields === undefined) return null;
-    const entries = [...fields].map(([key, item]) => {
+    const entries = [...fields].map(([key, pair]) => {
       const field = childSchemas(schemas, key);
-      return [key, coerceField(field, key, this.value(item, field))] as const;
+      const value = this.value(pair.value, field);
+      // Programs write null for a field that they have not set.
+      if (value === null && !this.#isInline && isAmbiguousIfEmpty(field, key)) return [key, null] as const;
+      return [key, coerceField(field, key, value)] as const;
     });
     const map = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
-    for (const [key, value] of entries) this.#keepSource(map, key, value, fields.get(key));
+    for (const [key, value] of entries) this.#keepSource(map, key, value, fields.get(key)?.value);
     return map;
+  }
+
+  /** Where the key or list entry at a path begins, or else the nearest one above it that exists. */
+  offsetOfPath(written: unknown, path: string, fallback = offsetOf(written)): number {
+    const node = this.#resolved(written);
+    const [entry, index] = /^\[(\d+)\]\.?/.exec(path) ?? [];
+    if (isSeq(node) && entry !== undefined) {
+      const item = node.items[Number(index)];
+      return item ? this.offsetOfPath(item, path.slice(entry.length), offsetOf(item)) : fallback;
+    }
+    // A key can contain dots, so the longest one that exists is tried first.
+    for (const { index: end } of [...path.slice(0, 1_000).matchAll(/[.[]|$/g)].toReversed()) {
+      const pair = this.#fields.get(node)?.get(path.slice(0, end));
+      if (pair) return this.offsetOfPath(pair.value, path.slice(end).replace(/^\./, ''), offsetOf(pair.key));
+    }
+    return fallback;
   }
 
   #keepSource(holder: object, key: PropertyKey, value: unknown, written: unknown): void {
@@ -242,7 +296,7 @@ class Tree {
   }
 
   #visitMap(map: YAMLMap): number {
-    const fields = new Map<string, unknown>();
+    const fields = new Map<string, Pair>();
     const own = new Set<string>();
     let depth = 0;
     for (const pair of map.items) {
@@ -259,7 +313,7 @@ class Tree {
         );
       own.add(key);
       if (isMerge(pair)) this.#merge(pair, fields);
-      else fields.set(key, pair.value);
+      else fields.set(key, pair);
     }
     this.#fields.set(map, fields);
     return depth;
@@ -275,7 +329,7 @@ class Tree {
     return text ?? '';
   }
 
-  #merge({ key, value }: Pair, fields: Map<string, unknown>): void {
+  #merge({ key, value }: Pair, fields: Map<string, Pair>): void {
     const merged = this.#resolved(value);
     for (const source of isSeq(merged) ? merged.items.map((item) => this.#resolved(item)) : [merged]) {
       // An alias without an anchor has been reported already.

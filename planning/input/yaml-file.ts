@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
-import { parseYaml } from '../../domain/input/yaml.ts';
+import { parseInlineDocument, parseYaml } from '../../domain/input/yaml.ts';
 
 /** A document that an input carries itself, in place of a file. */
 export interface InlineDocument {
@@ -27,8 +27,8 @@ export const documentName = (document: UserDocument): string =>
  */
 export async function readYamlFile(file: UserDocument, what: string, schema?: z.ZodType): Promise<unknown> {
   // An inline document goes through the parser too, which applies the limits and accepts the forms that a file may use.
-  const source = typeof file === 'string' ? await readUserFile(file, what) : JSON.stringify(file.contents);
-  return parseYaml(source, documentName(file), schema);
+  if (typeof file !== 'string') return parseInlineDocument(file.contents, file.name, schema);
+  return parseYaml(await readUserFile(file, what), file, schema);
 }
 
 /** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */

@@ -164,7 +164,7 @@ const ZONE_FORMS: readonly (readonly [written: Lines, strict: Lines])[] = [
   [{ zone: '"3"' }, {}],
   [{ border: '{ instanceType: t3.small, loadBalancer: false, ephemeral: false, tenancy: false }' }, {}],
   [{ https: 'false', selfReplace: 'false', api: 'false', signIn: 'false', hosts: 'false' }, {}],
-  [{ dns: '\n  # ttlSeconds: 60', network: '', labels: '', tags: '~', alerts: '', selfReplace: '' }, {}],
+  [{ dns: '\n  # ttlSeconds: 60', network: '', labels: '', tags: '~', alerts: '' }, {}],
   [
     { director: '{ instanceType: t3.medium, count: "3" }' },
     { director: '{ instanceType: t3.medium, count: 3 }' },

@@ -13,6 +13,12 @@ export interface Exception {
 
 export const EXCEPTIONS: readonly Exception[] = [
   {
+    releases: ['0.3.0'],
+    section: 'file-keys',
+    lines: /^zone \.(backups\.keep|certificates): choice false$/,
+    reason: 'It never turned retention or certificates off: it was read as the defaults.',
+  },
+  {
     releases: ['0.1.0', '0.2.0'],
     section: 'commands',
     lines: /^zonewright start --file <value>: default /,
