@@ -61,14 +61,19 @@ function isFirstReleaseService(service: unknown): boolean {
 
 /**
  * Checks that all `docker_options` of unparsed services can be translated. 0.1.0 accepted and ignored any option, and
- * 0.2.0 accepted none, so only a service that could have been written for 0.1.0 gets a note instead.
+ * 0.2.0 accepted none, so only a service that could have been written for 0.1.0 gets a note instead. Text that is no
+ * option of Docker is always an error.
  *
  * @throws {InvalidInput} naming each option that is refused, with the reason
  */
 export function assertDockerOptionsTranslate(services: unknown, file: string): void {
   const issues = entriesOf(services).flatMap(([name, service]) => {
-    const spec = isFirstReleaseService(service) ? undefined : serviceSchema.safeParse(service).data;
-    return (spec ? translateDockerOptions(spec).refused : []).map(({ container, option, reason }) => ({
+    const spec = serviceSchema.safeParse(service).data;
+    const isLenient = isFirstReleaseService(service);
+    const refused = (spec ? translateDockerOptions(spec).refused : []).filter(
+      ({ isDockerOption }) => !(isLenient && isDockerOption),
+    );
+    return refused.map(({ container, option, reason }) => ({
       path: `${name}.containers[${container}].docker_options`,
       value: option,
       expected: reason.startsWith('expected ')

@@ -1,5 +1,6 @@
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
+import { printDeprecationWarning, printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
+import { validateDocument } from '../../domain/input/line-numbers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
 import {
@@ -9,6 +10,8 @@ import {
 } from '../../domain/compat/deprecated-services.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { normalizeCommandLines } from '../../domain/services/spec/written-command-lines.ts';
+import { printableMessage } from '../../domain/text/printable.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
 
@@ -18,20 +21,28 @@ import { documentName, readYamlFile, type UserDocument } from '../input/yaml-fil
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
 export async function readServices(file: UserDocument): Promise<ServicesSpec> {
-  const path = documentName(file);
-  const written = await readYamlFile(file, 'the services', servicesSchema);
+  return servicesFromDocument(await readYamlFile(file, 'the services', servicesSchema), documentName(file));
+}
+
+/** Validates a services file that `parseYaml` has read with `servicesSchema`. @throws {InvalidInput} */
+export async function servicesFromDocument(written: unknown, path: string): Promise<ServicesSpec> {
+  const { issues, notes } = normalizeCommandLines(written);
   // Plans and records index plain objects by service name, where "constructor" would find the inherited function.
   if (Object.hasOwn(written ?? {}, 'constructor'))
-    throw new InvalidInput(path, [
-      {
-        path: 'constructor',
-        value: 'constructor',
-        expected: 'another name for the service: this one is reserved',
-      },
-    ]);
+    issues.push({
+      path: 'constructor',
+      value: 'constructor',
+      expected: 'another name for the service: this one is reserved',
+    });
+  const [services] = await validateDocument(path, written, [
+    () => parse(servicesSchema, withoutUnrunnableServices(written), path),
+    () => assertDockerOptionsTranslate(written, path),
+    () => {
+      if (issues.length > 0) throw new InvalidInput(path, issues);
+    },
+  ]);
+  for (const note of notes) printWarning(`warning: ${printableMessage(`${path}: ${note}`)}`);
   for (const note of servicesDeprecationNotes(written)) printDeprecationWarning(`${path}: ${note}`);
-  const services = parse(servicesSchema, withoutUnrunnableServices(written), path);
-  assertDockerOptionsTranslate(written, path);
   return services;
 }
 

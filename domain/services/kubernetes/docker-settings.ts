@@ -33,7 +33,7 @@ export interface DockerPodSettings {
   groups?: readonly number[];
   sysctls?: Readonly<Record<string, string>>;
   stopSeconds?: number;
-  hostAliases?: readonly { readonly ip: string; readonly hostnames: readonly string[] }[];
+  hostAliases?: { readonly ip: string; readonly hostnames: readonly string[] }[];
   dns?: Readonly<Partial<Record<'nameservers' | 'searches' | 'options', readonly string[]>>>;
 }
 

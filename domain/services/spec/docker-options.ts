@@ -5,9 +5,10 @@
  *
  * A service's version is a hash of the result, so a change to a translation rolls the services that use the option.
  */
+import { nearestWord } from '../../text/spelling.ts';
 import type { Container } from './attributes.ts';
 import { DOCKER_SWITCHES, parseDockerOptions, type DockerOption } from './docker-command-line.ts';
-import { REFUSALS, Refusal, TRANSLATIONS, type Draft } from './docker-translations.ts';
+import { DOCKER_OPTION_NAMES, REFUSALS, Refusal, TRANSLATIONS, type Draft } from './docker-translations.ts';
 import type { DockerContainerSettings, DockerPodSettings } from '../kubernetes/docker-settings.ts';
 import type { ServiceSpec } from './service.ts';
 
@@ -16,6 +17,8 @@ export interface RefusedDockerOption {
   readonly container: number;
   readonly option: string;
   readonly reason: string;
+  /** False for text that Docker would refuse too, such as a misspelt option. */
+  readonly isDockerOption: boolean;
 }
 
 export type TranslatedContainer = Container & { readonly docker?: DockerContainerSettings };
@@ -44,7 +47,9 @@ export function translateDockerOptions(spec: ServiceSpec): DockerTranslation {
     );
     for (const option of options) {
       const reason = reasons.get(option);
-      if (reason !== undefined) refused.push({ container: index, option: option.written, reason });
+      const isDockerOption = DOCKER_OPTION_NAMES.has(option.name);
+      if (reason !== undefined)
+        refused.push({ container: index, option: option.written, reason, isDockerOption });
     }
     return isEmpty(draft.settings) ? container : { ...container, docker: draft.settings };
   });
@@ -59,7 +64,7 @@ function translate({ name, value }: DockerOption, draft: Draft): string | undefi
   if (DOCKER_SWITCHES.includes(name) && value !== 'true')
     return value === 'false' ? undefined : 'its value must be "true" or "false"';
   const translation = TRANSLATIONS.get(name);
-  if (translation === undefined) return REFUSALS.get(name) ?? 'Kubernetes has no counterpart for it';
+  if (translation === undefined) return REFUSALS.get(name) ?? noCounterpart(name);
   if (value === undefined) return 'it needs a value';
   if (/\0|\p{Surrogate}/u.test(value)) return 'its value has a NUL character or is not valid Unicode';
   try {
@@ -69,6 +74,13 @@ function translate({ name, value }: DockerOption, draft: Draft): string | undefi
     if (error instanceof Refusal) return error.message;
     throw error;
   }
+}
+
+function noCounterpart(name: string): string {
+  const meant = DOCKER_OPTION_NAMES.has(name) ? undefined : nearestWord(name, DOCKER_OPTION_NAMES);
+  return meant === undefined
+    ? 'Kubernetes has no counterpart for it'
+    : `"docker run" has no such option; did you mean "--${meant}"?`;
 }
 
 /** Returns the service with its `docker_options` replaced by the attributes that they amount to. */

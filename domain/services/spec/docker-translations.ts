@@ -82,7 +82,11 @@ const env: Translation = (value, { written, container }) => {
   const [name, text] = splitAt(value, /=/);
   need(text !== undefined, 'expected NAME=value: a container cannot inherit the variables of its node');
   notSetBy(`environment.${name}`, Object.hasOwn(written.environment ?? {}, name) || undefined);
-  container.environment = { ...container.environment, ...valid(shape.environment, { [name]: text }) };
+  const variable = valid(shape.environment, { [name]: text });
+  // Copy the container's own variables only once: a copy for each option would take quadratic time.
+  const own =
+    container.environment === written.environment ? { ...written.environment } : container.environment;
+  container.environment = Object.assign(own ?? {}, variable);
 };
 
 const user: Translation = (value, { written, container, settings }) => {
@@ -237,7 +241,7 @@ const isAddress = (text: string): boolean => z.union([z.ipv4(), z.ipv6()]).safeP
 const addHost: Translation = (value, { pod }) => {
   const [name, address = ''] = splitAt(value.toLowerCase(), /[:=]/);
   need(DNS_NAME.test(name) && isAddress(address), 'expected NAME:IP_ADDRESS');
-  pod.hostAliases = [...(pod.hostAliases ?? []), { ip: address, hostnames: [name] }];
+  (pod.hostAliases ??= []).push({ ip: address, hostnames: [name] });
 };
 
 const dnsSetting =
@@ -267,7 +271,7 @@ const metadata =
     need(!RESERVED_KEY.test(key), 'the key is reserved for zonewright or Kubernetes');
     const isValue = field === 'annotations' || text === '' || LABEL_TEXT.test(text);
     need(isValue, 'a Kubernetes label holds at most 63 letters, digits, "-", "_" and "."');
-    pod[field] = { ...pod[field], [key]: text };
+    pod[field] = Object.assign(pod[field] ?? {}, { [key]: text });
   };
 
 /** https://kubernetes.io/docs/tasks/administer-cluster/sysctl-cluster/#safe-and-unsafe-sysctls */
@@ -381,3 +385,18 @@ export const REFUSALS: ReadonlyMap<string, string> = new Map(
     'ulimit pids-limit': 'Kubernetes sets this limit per node, not per container',
   }).flatMap(([names, reason]) => names.split(' ').map((name) => [name, reason] as const)),
 );
+
+/** The remaining options of `docker run`, past and present. Kubernetes has no counterpart for them. */
+const OTHER_OPTIONS: readonly string[] =
+  `attach blkio-weight blkio-weight-device cgroup-parent cidfile cpu-count
+  cpu-percent cpu-period cpu-quota cpu-rt-period cpu-rt-runtime cpuset cpuset-cpus cpuset-mems detach-keys
+  device-read-bps device-read-iops device-write-bps device-write-iops disable-content-trust health-start-interval help
+  io-maxbandwidth io-maxiops isolation kernel-memory link-local-ip lxc-conf memory-swap memory-swappiness net-alias
+  oom-kill-disable oom-score-adj platform quiet sig-proxy storage-opt volume-driver`.split(/\s+/);
+
+/** The long names of all options of `docker run`. */
+export const DOCKER_OPTION_NAMES: ReadonlySet<string> = new Set([
+  ...TRANSLATIONS.keys(),
+  ...REFUSALS.keys(),
+  ...OTHER_OPTIONS,
+]);

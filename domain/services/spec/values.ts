@@ -3,6 +3,7 @@
  * exactly as written, so values for which that is impossible are refused.
  */
 import { parseMountTarget, type Container } from './attributes.ts';
+import type { TranslatedContainer } from './docker-options.ts';
 import { findKubeletVariableExpansions } from './expansion.ts';
 import type { ServiceSpec } from './service.ts';
 import { splitShellWords, splitShellWordsLeniently } from './shell-words.ts';
@@ -75,15 +76,20 @@ function targetProblem(target: string): string | undefined {
 }
 
 /** Lines of a plan: what each container is given. Values are in JSON quotes, so that every character shows. */
-export function formatContainerArgsAndEnv({ containers }: ServiceSpec): string[] {
+export function formatContainerArgsAndEnv({
+  containers,
+}: {
+  readonly containers: readonly TranslatedContainer[];
+}): string[] {
   const quoted = (text: string): string => JSON.stringify(text);
   return containers.flatMap((container) => {
-    const { name, environment = {}, volumes } = container;
+    const { name, environment = {}, volumes, docker } = container;
     const args = containerArgs(container);
     const line = (label: string, text: string): string =>
       `${label.padEnd(10)} ${containers.length > 1 ? `${name}: ` : ''}${text}`;
     return [
       ...(args.length === 0 ? [] : [line('args', args.map(quoted).join(' '))]),
+      ...(docker?.health ? [line('health-cmd', quoted(docker.health.command))] : []),
       ...sorted(environment).map(([variable, value]) => line('variable', `${variable}=${quoted(value)}`)),
       ...sorted(volumes).map(([source, target]) => {
         const { mountPath, readOnly } = parseMountTarget(target);
