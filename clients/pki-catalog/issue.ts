@@ -43,7 +43,7 @@ export async function issueCatalogs(
   const { out, format, renew = false } = options;
   const documents = await readSiteDocuments(files);
   const nodes = [...(options.nodes ?? []), ...nodesInDocuments(documents)];
-  const entries = catalogEntries(catalogsIn(files, documents), nodes.length > 0 ? nodes : undefined);
+  const entries = catalogEntries(await catalogsIn(files, documents), nodes.length > 0 ? nodes : undefined);
   if (out === '' || (existsSync(out) && !statSync(out).isDirectory()))
     throw new ClientError(EXIT.usage, `Cannot write to "${out}"`, { expectation: 'a folder in "--out"' });
   const written = existsSync(deckhandPath(out)) ? await readSiteDocuments([deckhandPath(out)]) : [];

@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { isEqualJson } from '../hash.ts';
+import { lineOf } from '../input/line-numbers.ts';
 import type { catalogSchema, CatalogCertificate } from '../services/spec/pki-catalog.ts';
 import {
   canonicalHost,
@@ -31,6 +32,8 @@ export type CatalogEntry =
 export interface CatalogInFile {
   readonly file: string;
   readonly catalog: z.output<typeof catalogSchema>;
+  /** The document as it was read, for line numbers. */
+  readonly written?: unknown;
 }
 
 /** Records an issue if `expected` is set. */
@@ -56,9 +59,8 @@ export function catalogEntries(
   nodes?: readonly KnownNode[],
 ): CatalogEntry[] {
   const issues: InputIssue[] = [];
-  const check: Check = (path, value, expected) => void (expected && issues.push({ path, value, expected }));
   const entries = new Map<string, CatalogEntry>();
-  const add = (path: string, entry: CatalogEntry): void => {
+  const add = (check: Check, path: string, entry: CatalogEntry): void => {
     // Some file systems ignore case.
     const id = `${entry.kind} ${entry.name.toLowerCase()}`;
     const isTaken = entries.has(id) && !isEqualJson(entries.get(id), entry);
@@ -66,18 +68,20 @@ export function catalogEntries(
     if (!isTaken) entries.set(id, entry);
   };
   const files = [...new Set(catalogs.map(({ file }) => file))];
-  for (const { file, catalog } of catalogs) {
-    const data = files.length > 1 ? `${file}: data` : 'data';
+  for (const { file, catalog, written } of catalogs) {
+    const prefix = files.length > 1 ? `${file}: ` : '';
+    const check: Check = (path, value, expected) =>
+      void (expected && issues.push({ path: prefix + path, line: lineOf(written, path), value, expected }));
     for (const [authority, { certificates }] of Object.entries(catalog.data.certificate_authorities)) {
-      add(`${data}.certificate_authorities`, { kind: 'authority', name: authority });
+      add(check, 'data.certificate_authorities', { kind: 'authority', name: authority });
       for (const [at, certificate] of certificates.entries()) {
-        const path = `${data}.certificate_authorities.${authority}.certificates[${at}]`;
+        const path = `data.certificate_authorities.${authority}.certificates[${at}]`;
         checkCertificate(certificate, nodes, (key, ...rest) => check(`${path}.${key}`, ...rest));
-        add(`${path}.document_name`, certificateEntry(authority, certificate));
+        add(check, `${path}.document_name`, certificateEntry(authority, certificate));
       }
     }
     for (const [at, { name }] of catalog.data.keypairs.entries())
-      add(`${data}.keypairs[${at}].name`, { kind: 'keypair', name });
+      add(check, `data.keypairs[${at}].name`, { kind: 'keypair', name });
   }
   if (entries.size === 0) issues.push({ path: 'data', value: {}, expected: 'a CA or a key pair to issue' });
   if (issues.length > 0) throw new InvalidInput(files.join(', '), issues);

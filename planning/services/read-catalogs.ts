@@ -1,7 +1,8 @@
 /** Reads the YAML documents of a Promenade site: PKICatalogs, nodes, and existing certificates and keys. */
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { InvalidInput } from '../../domain/errors.ts';
+import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
+import { lineOf } from '../../domain/input/line-numbers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYamlDocuments } from '../../domain/input/yaml.ts';
 import type { CatalogInFile } from '../../domain/pki-catalog/entries.ts';
@@ -31,34 +32,76 @@ export interface SiteDocument {
 /** Tells the YAML reader which values are text, so that the name `007` is not read as 7. */
 const TEXT_FIELDS = catalogSchema.extend({ metadata: z.object({ name: z.string() }) });
 
+/** @throws {InvalidInput} if the bytes are not YAML */
+export const documentsIn = (bytes: Uint8Array, file: string): SiteDocument[] =>
+  parseYamlDocuments(bytes, file, TEXT_FIELDS).map((written) => {
+    const whole = (written ?? {}) as WrittenDocument;
+    return { file, schema: whole.schema, name: whole.metadata?.name, data: whole.data, whole };
+  });
+
 /** @throws {InvalidInput} if a file is unreadable or is not YAML */
 async function readDocuments(files: readonly string[]): Promise<SiteDocument[]> {
   const documents: SiteDocument[] = [];
-  for (const file of files) {
-    const bytes = await readUserFile(file, 'the catalogue');
-    for (const written of parseYamlDocuments(bytes, file, TEXT_FIELDS)) {
-      const whole = (written ?? {}) as WrittenDocument;
-      documents.push({ file, schema: whole.schema, name: whole.metadata?.name, data: whole.data, whole });
-    }
-  }
+  for (const file of files) documents.push(...documentsIn(await readUserFile(file, 'the catalogue'), file));
   return documents;
 }
 
-/** @throws {InvalidInput} if there is no catalog, or an invalid one */
-export function catalogsIn(files: readonly string[], documents: readonly SiteDocument[]): CatalogInFile[] {
-  const catalogs = documents.filter(({ schema }) => schema === PKI_CATALOG_SCHEMA);
-  if (catalogs.length > 0)
-    return catalogs.map(({ file, whole }) => ({ file, catalog: parse(catalogSchema, whole, file) }));
-  const expected = `"${PKI_CATALOG_SCHEMA}" in one of its documents`;
-  throw new InvalidInput(files.join(', '), [{ path: 'schema', value: documents[0]?.schema, expected }]);
+/** The keys of a catalog that belong under `data`. */
+const DATA_KEYS: readonly string[] = [...Object.keys(catalogSchema.shape.data.shape), 'certificates'];
+
+/** Finds entries that are outside the `data` of a catalog, where they would be ignored. Other keys can hold anchors. */
+function misplacedEntries({ schema, whole }: SiteDocument): InputIssue[] {
+  if (schema !== undefined && schema !== PKI_CATALOG_SCHEMA) return [];
+  const keysOf = (value: unknown): string[] => (typeof value === 'object' && value ? Object.keys(value) : []);
+  const paths = Object.entries(whole).flatMap(([key, value]) => {
+    if (DATA_KEYS.includes(key)) return [key];
+    if (/^(x-|[._])/.test(key) || (key === 'data' && schema !== undefined)) return [];
+    return keysOf(value).flatMap((inner) => (DATA_KEYS.includes(inner) ? [`${key}.${inner}`] : []));
+  });
+  const expected = `this key under "data" of a document with "schema: ${PKI_CATALOG_SCHEMA}"; check its indentation`;
+  return paths.map((path) => ({ path, line: lineOf(whole, path), value: undefined, source: '…', expected }));
 }
 
-/** Reads documents for `pki issue`. @throws {InvalidInput} for one that cannot be skipped without issuing the wrong thing */
+/** @throws {InvalidInput} if there is no catalog, or with the errors of the first file that has an invalid one */
+export async function catalogsIn(
+  files: readonly string[],
+  documents: readonly SiteDocument[],
+): Promise<CatalogInFile[]> {
+  const catalogs: CatalogInFile[] = [];
+  for (const [file, own] of Map.groupBy(documents, (one) => one.file)) {
+    const misplaced = own.flatMap(misplacedEntries);
+    await validateAll(file, [
+      ...own
+        .filter(({ schema }) => schema === PKI_CATALOG_SCHEMA)
+        .map(
+          ({ whole }) =>
+            () =>
+              catalogs.push({ file, written: whole, catalog: parse(catalogSchema, whole, file) }),
+        ),
+      () => {
+        if (misplaced.length > 0) throw new InvalidInput(file, misplaced);
+      },
+    ]);
+  }
+  if (catalogs.length > 0) return catalogs;
+  const expected = `"${PKI_CATALOG_SCHEMA}" in one of its documents`;
+  const [first] = documents;
+  const issue = { path: 'schema', line: lineOf(first?.whole, 'schema'), value: first?.schema, expected };
+  throw new InvalidInput(files.join(', '), [issue]);
+}
+
+/** Reads documents for `pki issue`. @throws {InvalidInput} */
 export async function readSiteDocuments(files: readonly string[]): Promise<SiteDocument[]> {
   const documents = await readDocuments(files);
+  assertUsableDocuments(documents);
+  return documents;
+}
+
+/** @throws {InvalidInput} for a document that cannot be skipped without issuing the wrong thing */
+export function assertUsableDocuments(documents: readonly SiteDocument[]): void {
   for (const { file, schema, name, data, whole } of documents) {
     const refuse = (path: string, value: unknown, expected: string): never => {
-      throw new InvalidInput(file, [{ path, value, expected }]);
+      throw new InvalidInput(file, [{ path, line: lineOf(whole, path), value, expected }]);
     };
     const { substitutions } = whole.metadata ?? {};
     const wrapped = (data as { readonly managedDocument?: WrittenDocument } | undefined)?.managedDocument
@@ -74,7 +117,6 @@ export async function readSiteDocuments(files: readonly string[]): Promise<SiteD
     if (/^deckhand\/(Certificate|PublicKey|PrivateKey)/.test(String(wrapped)))
       refuse('metadata.name', name, `a plain ${String(wrapped)} document: decrypt it with Pegleg first`);
   }
-  return documents;
 }
 
 const NODE_SCHEMA = 'promenade/KubernetesNode/v1';
@@ -104,7 +146,7 @@ export function nodesInDocuments(documents: readonly SiteDocument[]): KnownNode[
  * @throws {InvalidInput} if the file contains no catalogue or an invalid one
  */
 export const readPkiCatalogs = async (file: string): Promise<ConvertedCertificate[]> =>
-  catalogsIn([file], await readDocuments([file])).flatMap(({ catalog }) => convertCatalog(catalog));
+  (await catalogsIn([file], await readDocuments([file]))).flatMap(({ catalog }) => convertCatalog(catalog));
 
 /** Renders the converted catalogue as YAML to paste under a service in `services.yml`. */
 export const renderConvertedCatalog = (converted: readonly ConvertedCertificate[]): string =>
