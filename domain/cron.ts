@@ -20,7 +20,7 @@ interface Field {
   readonly label: string;
   readonly min: number;
   readonly max: number;
-  /** Names of the values, starting at `min`. */
+  /** Names of the values, starting at `min`. Their first three or more letters are enough. */
   readonly names?: readonly string[];
 }
 
@@ -28,15 +28,38 @@ const FIELDS: readonly Field[] = [
   { label: 'minute', min: 0, max: 59 },
   { label: 'hour', min: 0, max: 23 },
   { label: 'day of the month', min: 1, max: 31 },
-  { label: 'month', min: 1, max: 12, names: 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ') },
-  { label: 'day of the week', min: 0, max: 7, names: 'sun mon tue wed thu fri sat'.split(' ') },
+  {
+    label: 'month',
+    min: 1,
+    max: 12,
+    names: 'january february march april may june july august september october november december'.split(' '),
+  },
+  {
+    label: 'day of the week',
+    min: 0,
+    max: 7,
+    names: 'sunday monday tuesday wednesday thursday friday saturday'.split(' '),
+  },
 ];
+
+const MACROS: ReadonlyMap<string, string> = new Map([
+  ['@hourly', '0 * * * *'],
+  ['@daily', '0 0 * * *'],
+  ['@midnight', '0 0 * * *'],
+  ['@weekly', '0 0 * * 0'],
+  ['@monthly', '0 0 1 * *'],
+  ['@yearly', '0 0 1 1 *'],
+  ['@annually', '0 0 1 1 *'],
+]);
 
 /** @throws {InvalidCron} if the expression is malformed or matches no date */
 export function parseCron(expression: string): Cron {
-  const texts = expression.trim().toLowerCase().split(/\s+/);
+  const written = expression.trim().toLowerCase();
+  const texts = (MACROS.get(written) ?? written).split(/\s+/);
   if (texts.length !== FIELDS.length)
-    throw new InvalidCron('five cron fields (minute, hour, day, month, weekday), e.g. "30 2 * * *"');
+    throw new InvalidCron(
+      'five cron fields (minute, hour, day, month, weekday), e.g. "30 2 * * *", or a name such as "@daily"',
+    );
   const [minute = [], hour = [], dayOfMonth = [], month = [], weekdays = []] = FIELDS.map((field, at) =>
     ascending((texts[at] ?? '').split(',').flatMap((item) => parseItem(item, field))),
   );
@@ -52,18 +75,21 @@ export function parseCron(expression: string): Cron {
 
 const ascending = (values: readonly number[]): number[] => [...new Set(values)].toSorted((a, b) => a - b);
 
-/** Parses `*`, `5` or `1-5`, each with an optional `/step`. */
+/** Parses `*` (or `?`), `5` or `1-5`, each with an optional `/step`. */
 function parseItem(item: string, { label, min, max, names = [] }: Field): number[] {
-  const [, first, last, step] = /^(?:\*|(\w+)(?:-(\w+))?)(?:\/(\d+))?$/.exec(item) ?? [undefined, ''];
+  const [, first, last, step] = /^(?:[*?]|(\w+)(?:-(\w+))?)(?:\/(\d+))?$/.exec(item) ?? [undefined, ''];
   const valueOf = (text: string): number => {
-    if (names.includes(text)) return min + names.indexOf(text);
+    const named = names.findIndex((name) => text.length >= 3 && name.startsWith(text));
+    if (named >= 0) return min + named;
     return /^\d+$/.test(text) ? Number(text) : NaN;
   };
   const from = first === undefined ? min : valueOf(first);
   const openEnd = first === undefined || step !== undefined ? max : from;
-  const to = last === undefined ? openEnd : valueOf(last);
+  const end = last === undefined ? openEnd : valueOf(last);
+  // Sunday is both 0 and 7, so it can end a range such as `sat-sun`.
+  const to = names[end] === 'sunday' && from > 0 ? 7 : end;
   const by = Number(step ?? 1);
-  if (!(min <= from && from <= to && to <= max && by >= 1 && by <= max))
+  if (!(min <= from && from <= to && to <= max && by >= 1 && by <= max - min + 1))
     throw new InvalidCron(
       `a cron expression whose ${label} is "*", or a value, range or step within ${min}-${max}, not "${item}"`,
     );
@@ -117,13 +143,34 @@ function wallClock(at: number, timeZone: string): number {
   return at + (sign === '-' ? -1 : 1) * (Number(hours) * HOUR + Number(minutes) * MINUTE);
 }
 
-/** True for `UTC` and IANA names. JavaScript also accepts offsets, abbreviations and wrong case; Temporal does not. */
-export function isTimeZone(name: string): boolean {
-  if (!/^(UTC|[A-Z][a-z]+(\/[A-Z][\w+-]*)+)$/.test(name)) return false;
+/** The words of IANA's aliases that are not simply capitalized. JavaScript knows the aliases, but does not list them. */
+const ALIAS_WORDS: readonly string[] =
+  `ACT BajaNorte BajaSur CET CHAT ComodRivadavia CST6CDT DeNoronha EasterIsland EET EST EST5EDT GB GMT GMT0 HST IN LHI MET
+  MST MST7MDT NSW NZ PRC PST8PDT ROC ROK SU UCT US UTC WET`.split(/\s+/);
+
+/** The name for which a time zone is an alias, or the name itself. `undefined` if JavaScript does not know it. */
+function canonicalTimeZone(name: string): string | undefined {
   try {
-    const { timeZone } = new Intl.DateTimeFormat('en-US', { timeZone: name }).resolvedOptions();
-    return timeZone === name || timeZone.toLowerCase() !== name.toLowerCase();
+    return new Intl.DateTimeFormat('en-US', { timeZone: name }).resolvedOptions().timeZone;
   } catch {
-    return false;
+    return undefined;
   }
 }
+
+/** True for IANA names and aliases. JavaScript also accepts offsets, abbreviations and wrong case; Temporal does not. */
+export function isTimeZone(name: string): boolean {
+  const canonical = /^(?!SystemV)[a-z]/i.test(name) ? canonicalTimeZone(name) : undefined;
+  if (canonical === undefined) return false;
+  if (canonical.toLowerCase() === name.toLowerCase()) return canonical === name;
+  const spelling = name.toLowerCase().replaceAll(/[a-z][a-z\d]*/g, (word) => {
+    const listed = ALIAS_WORDS.find((one) => one.toLowerCase() === word);
+    return listed ?? word.replace(/^./, (first) => first.toUpperCase());
+  });
+  return spelling === name && (name.length > 3 || (ALIAS_WORDS.includes(name) && name !== 'ACT'));
+}
+
+/** Also true for an alias in the wrong case, such as `Etc/Utc`, which 0.3.0 accepted and stored in manifests. */
+export const isStoredTimeZone = (name: string): boolean =>
+  isTimeZone(name) ||
+  (/^[A-Z][a-z]+(\/[A-Z][\w+-]*)+$/.test(name) &&
+    (canonicalTimeZone(name) ?? name).toLowerCase() !== name.toLowerCase());

@@ -13,6 +13,7 @@ import {
   type ArchiveEntry,
 } from '../../domain/image/archive.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { validateDocument } from '../../domain/input/line-numbers.ts';
 import { unitName } from '../../domain/machines/agent.ts';
 import { takesZoneFlags } from '../../domain/machines/api-server.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
@@ -23,7 +24,7 @@ import { withoutRecipeCredentials } from '../input/credentials-in-files.ts';
 import { apiServerCommandOfRecipe } from './api-server-command.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './validate.ts';
-import { readRecipe } from './read-recipe.ts';
+import { readRecipe, type ReadRecipeOptions } from './read-recipe.ts';
 import { collectRecipeFiles, type ToolResolver } from './sources.ts';
 
 export interface PackOptions {
@@ -87,6 +88,25 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
     archivePath,
     ...packed,
   };
+}
+
+/** Runs the checks of `packRecipe` that need neither tools nor downloads. @throws {InvalidInput} */
+export async function checkRecipeOffline(
+  folder: string,
+  extras: readonly ImageFeature[],
+  options: ReadRecipeOptions,
+): Promise<Pick<PackedRecipe, 'recipe' | 'encryptsSecrets' | 'supportsHardening'>> {
+  const { recipe, layers, document } = await readRecipe(folder, options);
+  const file = join(folder, 'recipe.yaml');
+  const [, command] = await validateDocument(file, document, [
+    () => withoutRecipeCredentials(recipe, file),
+    async () => {
+      const sources = await collectRecipeFiles(layers.map((layer) => withExtras(layer, extras)));
+      await mustHaveZoneUnits(file, withExtras(recipe, extras), sources);
+      return apiServerCommandOfRecipe(sources);
+    },
+  ]);
+  return { recipe, encryptsSecrets: hasEncryptionFlags(command), supportsHardening: takesZoneFlags(command) };
 }
 
 /** Drops a recipe's files that belong to unselected optional features, so that they do not affect the digest. */

@@ -1,6 +1,7 @@
 /** Reads a recipe folder, and the built-in recipe if the folder extends it. */
 import { basename, join } from 'node:path';
-import { InvalidInput, validateAll } from '../../domain/errors.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { lineOf, validateDocument } from '../../domain/input/line-numbers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   BUILTIN_RECIPE,
@@ -26,12 +27,16 @@ export interface LoadedRecipe {
   readonly layers: readonly RecipeLayer[];
   /** Version of the Kubernetes binaries that the recipe includes as tools. */
   readonly kubernetes: string;
+  /** The recipe's own file as it was read, for the line numbers of errors. */
+  readonly document: unknown;
 }
 
 export interface ReadRecipeOptions {
   readonly toolNames: ToolResolver['names'];
   /** Kubernetes version that overrides the one in the recipe. */
   readonly kubernetes?: string | undefined;
+  /** The recipe's file. Default: `recipe.yaml` in its folder. */
+  readonly file?: string | undefined;
 }
 
 /**
@@ -41,50 +46,65 @@ export interface ReadRecipeOptions {
  */
 export async function readRecipe(name: string, options: ReadRecipeOptions): Promise<LoadedRecipe> {
   const folder = recipeFolderOf(name);
-  const { recipe, layers, kubernetes: own } = await readLayers(folder, options.toolNames);
+  const {
+    recipe,
+    layers,
+    document,
+    kubernetes: own,
+  } = await readLayers(folder, options.toolNames, options.file);
   const requested = options.kubernetes ?? own;
   const kubernetes = requested ?? DEFAULT_KUBERNETES_VERSION;
   const commands = recipe.test.commands.map(({ run, expect }) =>
     expect === undefined ? { run } : { run, expect: expect.replaceAll('${KUBERNETES_VERSION}', kubernetes) },
   );
   const resolved = { ...recipe, test: { ...recipe.test, commands } };
-  if (requested !== undefined) mustExpectVersion(resolved, requested, folder);
-  return { recipe: resolved, layers, kubernetes };
+  if (requested !== undefined) mustExpectVersion({ recipe: resolved, document }, requested, folder);
+  return { recipe: resolved, layers, kubernetes, document };
 }
 
 /** Throws if the boot test expects another Kubernetes minor version, which would otherwise fail only after the bake. */
-function mustExpectVersion(recipe: Recipe, version: string, folder: string): void {
+function mustExpectVersion(
+  { recipe, document }: Pick<LoadedRecipe, 'recipe' | 'document'>,
+  version: string,
+  folder: string,
+): void {
   const expected = testedKubernetesVersion(recipe);
   const takesKubelet = recipe.files.some(({ tool }) => tool === 'kubelet');
   if (!takesKubelet || expected === undefined || minorVersionOf(expected) === minorVersionOf(version)) return;
   throw new InvalidInput(join(folder, 'recipe.yaml'), [
     {
       path: 'test.commands',
+      line: lineOf(document, 'test.commands'),
       value: `v${expected}`,
       expected: `a test of the kubelet that expects v${version}, the version that the image will contain; write "v\${KUBERNETES_VERSION}"`,
     },
   ]);
 }
 
-type Layers = Pick<LoadedRecipe, 'recipe' | 'layers'> & { readonly kubernetes: string | undefined };
+type Layers = Pick<LoadedRecipe, 'recipe' | 'layers' | 'document'> & {
+  readonly kubernetes: string | undefined;
+};
 
-async function readLayers(folder: string, toolNames: ToolResolver['names']): Promise<Layers> {
-  const path = join(folder, 'recipe.yaml');
+async function readLayers(
+  folder: string,
+  toolNames: ToolResolver['names'],
+  path = join(folder, 'recipe.yaml'),
+): Promise<Layers> {
   const document = await readYamlFile(path, `recipe folder "${folder}"`, recipeFileSchema);
   const isExtension = typeof document === 'object' && document !== null && 'extends' in document;
   const base = isExtension ? (await readLayers(BUILTIN_FOLDER, toolNames)).recipe : undefined;
   const whole = base === undefined ? document : { ...inheritedSettings(base), ...(document as object) };
-  const [{ extends: _, kubernetes, ...own }] = await validateAll(path, [
+  const [{ extends: _, kubernetes, ...own }] = await validateDocument(path, document, [
     () => parse(recipeFileSchema, whole, path),
     () => assertRecipeSourcesExist(recipeSources.parse(document), folder, toolNames),
   ]);
-  if (base === undefined) return { recipe: own, layers: [{ ...own, folder }], kubernetes };
+  if (base === undefined) return { recipe: own, layers: [{ ...own, folder }], kubernetes, document };
   const kept = withoutReplaced(base, own);
   const layers = [
     { ...kept, folder: BUILTIN_FOLDER },
     { ...own, folder },
   ];
-  return { recipe: merge(kept, own), layers, kubernetes };
+  return { recipe: merge(kept, own), layers, kubernetes, document };
 }
 
 const inheritedSettings = ({ name, architecture, instanceType, options }: Recipe): object => ({

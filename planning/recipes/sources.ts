@@ -65,11 +65,12 @@ export async function assertRecipeSourcesExist(
 /**
  * Collects every file of a recipe's archive except `recipe.json`.
  *
+ * @param options how to obtain tools and downloads. Default: they are left out.
  * @throws {InvalidInput} listing the files that cannot be obtained, installed or executed
  */
 export async function collectRecipeFiles(
   layers: readonly RecipeLayer[],
-  options: RecipeSourceOptions,
+  options?: RecipeSourceOptions,
 ): Promise<readonly ArchiveSource[]> {
   const hasSeveralScripts = layers.filter(({ install }) => install !== undefined).length > 1;
   let sources: readonly ArchiveSource[] = hasSeveralScripts
@@ -89,11 +90,12 @@ export async function collectRecipeFiles(
 async function sourcesOf(
   { folder, files, units, install }: RecipeLayer,
   installPath: string,
-  options: RecipeSourceOptions,
+  options: RecipeSourceOptions | undefined,
 ): Promise<readonly ArchiveSource[]> {
   const sources = await validateAll(join(folder, 'recipe.yaml'), [
     ...files.map((file, at) => async () => {
       const from = await locate(file, `files[${at}]`, folder, options);
+      if (from === undefined) return [];
       const entries = await entriesOf(from, file, `files[${at}]`);
       // Check only the user's own files: tools and downloads are pinned, so the user could not fix them.
       if (file.path !== undefined) await assertUnixScripts(entries, `files[${at}].path`);
@@ -115,9 +117,10 @@ async function locate(
   file: RecipeFile,
   where: string,
   folder: string,
-  options: RecipeSourceOptions,
-): Promise<string> {
+  options: RecipeSourceOptions | undefined,
+): Promise<string | undefined> {
   if (file.path !== undefined) return inFolder(folder, file.path, `${where}.path`);
+  if (options === undefined) return undefined;
   if (file.url !== undefined) return fetchRemoteFile(file.url, file.sha256 ?? '', options, where);
   return options.resolveTool(file.tool ?? '', options.image);
 }

@@ -5,8 +5,8 @@ import { borderTemporalEndpoint, type ZonewrightContext } from '../../connection
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
-import { imageEncryptsSecrets, RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
-import { imageSupportsHardening, recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
+import { imageEncryptsSecrets } from '../../domain/image/encryption-support.ts';
+import { imageSupportsHardening } from '../../domain/image/hardening-support.ts';
 import { imageEnforcesPolicies } from '../../domain/image/network-policy-support.ts';
 import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
@@ -15,7 +15,6 @@ import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts'
 import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { verifyAwsAccount } from '../account/account.ts';
 import { assertNoUrlCredentialsInZone, withoutChartCredentials } from '../input/credentials-in-files.ts';
@@ -35,7 +34,7 @@ import {
 import { checkZoneDomain } from './naming.ts';
 import { assertPlacementAvailable } from './placement.ts';
 import { withDownloadedPrivateCharts } from './private-charts.ts';
-import { readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
+import { assertRecipeSuitsZone, readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
 
 /** Placeholder AMI id in a plan whose image is not baked yet. */
 export const UNBAKED_IMAGE_ID = 'ami-00000000';
@@ -222,12 +221,7 @@ export async function resolveZoneImage(
   });
   const facts = factsIn(bake.input.content.recipe);
   const { encryptsSecrets, supportsHardening } = bake.packed;
-  const expected =
-    kubernetesVersionMismatch(facts.kubernetes, spec.kubernetes.version) ??
-    (spec.kubernetes.encryptSecrets && !encryptsSecrets ? RECIPE_THAT_ENCRYPTS : undefined) ??
-    recipeHardeningProblem(spec, supportsHardening);
-  if (expected !== undefined)
-    throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
+  assertRecipeSuitsZone(spec, bake.packed, file);
   const { baked } = bake;
   return {
     ...facts,

@@ -1,11 +1,21 @@
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
-import { InvalidInput, validateAll } from '../../domain/errors.ts';
+import { isStoredTimeZone, isTimeZone } from '../../domain/cron.ts';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
+import { recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
+import { validateDocument } from '../../domain/input/line-numbers.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
+import { rememberYamlSourceText } from '../../domain/input/written-forms.ts';
+import { BUILTIN_RECIPE, testedKubernetesVersion } from '../../domain/recipe.ts';
+import { EXPECTED_TIME_ZONE } from '../../domain/schedules.ts';
+import { intervalMs, intervalText } from '../../domain/zone/spec/backups.ts';
 import { existingZoneSpecSchema, zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
+import type { PackedRecipe } from '../recipes/pack.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
+import { parsePositiveDurationMs } from '../input/duration.ts';
 import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
 
 export interface LoadedZoneSpec {
@@ -41,9 +51,21 @@ async function readWith(
   const path = documentName(file);
   const document = await readYamlFile(file, 'the zone specification', schema);
   if (typeof file !== 'string') refuseFileReferences(document, path);
+  return zoneSpecFromDocument(document, path, freeIndex, schema);
+}
+
+/** Validates a zone file that `parseYaml` has read with `schema`. @throws {InvalidInput} */
+export async function zoneSpecFromDocument(
+  document: unknown,
+  path: string,
+  freeIndex?: () => Promise<number>,
+  schema: z.ZodType<ZoneSpec> = zoneSpecSchema,
+): Promise<LoadedZoneSpec> {
+  for (const [, section] of scheduleSections(document)) normalizeInterval(section);
   const isAnyZone = freeIndex !== undefined && isRecord(document) && !('zone' in document);
-  const [spec, recipeFolder] = await validateAll(path, [
+  const [spec, , recipeFolder] = await validateDocument(path, document, [
     () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),
+    () => assertSchedulesCanRun(document, path),
     () => findRecipeFolder(document, path),
   ]);
   return {
@@ -52,8 +74,47 @@ async function readWith(
   };
 }
 
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** The sections of an unvalidated zone file that describe a schedule, with their paths. */
+function scheduleSections(document: unknown): [path: string, section: Record<string, unknown>][] {
+  const backups = isRecord(document) ? document['backups'] : undefined;
+  if (!isRecord(backups)) return [];
+  const drill = backups['drill'];
+  return isRecord(drill)
+    ? [
+        ['backups', backups],
+        ['backups.drill', drill],
+      ]
+    : [['backups', backups]];
+}
+
+/** Reads `every` as `--every` does, and rewrites forms such as `1w` to one that earlier releases read in a manifest. */
+function normalizeInterval(section: Record<string, unknown>): void {
+  const { every } = section;
+  if (typeof every !== 'string' || !Number.isNaN(intervalMs(every))) return;
+  const ms = parsePositiveDurationMs(every);
+  if (ms === undefined) return;
+  section['every'] = intervalText(ms);
+  rememberYamlSourceText(section, 'every', JSON.stringify(every));
+}
+
+/** Refuses schedules that would fail later. The schema accepts them, because stored manifests can have them. */
+function assertSchedulesCanRun(document: unknown, file: string): void {
+  const issues: InputIssue[] = [];
+  for (const [path, { timeZone, into }] of scheduleSections(document)) {
+    if (typeof timeZone === 'string' && isStoredTimeZone(timeZone) && !isTimeZone(timeZone))
+      issues.push({ path: `${path}.timeZone`, value: timeZone, expected: EXPECTED_TIME_ZONE });
+    if (into !== undefined && isRecord(document) && into === document['zone'])
+      issues.push({
+        path: `${path}.into`,
+        value: into,
+        expected: 'the number of another zone: a drill builds a temporary copy beside this one',
+      });
+  }
+  if (issues.length > 0) throw new InvalidInput(file, issues);
+}
 
 const imageRecipe = z.object({ image: z.object({ recipe: z.string().min(1) }) });
 
@@ -81,6 +142,22 @@ async function findRecipeFolder(document: unknown, path: string): Promise<string
   if (await isFile(file)) return folder;
   const expected = `a folder with a recipe.yaml; "${file}" does not exist. The built-in recipe is "${BUILTIN_RECIPE}"`;
   throw new InvalidInput(path, [{ path: 'image.recipe', value: recipe, expected }]);
+}
+
+export type RecipeFeatures = Pick<PackedRecipe, 'recipe' | 'encryptsSecrets' | 'supportsHardening'>;
+
+/** @throws {InvalidInput} if the recipe's image lacks the Kubernetes version or a feature that the zone file asks for */
+export function assertRecipeSuitsZone(
+  spec: ZoneSpec,
+  { recipe, encryptsSecrets, supportsHardening }: RecipeFeatures,
+  file: string,
+): void {
+  const expected =
+    kubernetesVersionMismatch(testedKubernetesVersion(recipe), spec.kubernetes.version) ??
+    (spec.kubernetes.encryptSecrets && !encryptsSecrets ? RECIPE_THAT_ENCRYPTS : undefined) ??
+    recipeHardeningProblem(spec, supportsHardening);
+  if (expected !== undefined)
+    throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
 }
 
 const isFile = (path: string): Promise<boolean> =>

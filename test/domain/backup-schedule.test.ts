@@ -66,7 +66,7 @@ for (const [backups, message] of [
   [{ every: '9m' }, /backups\.every: "9m" — expected an interval of at least 10 minutes/],
   [{ every: 3_600 }, /backups\.every: 3600 — expected an interval/],
   [{ every: '1h', timeZone: 'UTC' }, /backups\.timeZone: .*"cron" instead of "every"/],
-  [{ cron: '@daily' }, /backups\.cron: "@daily" — expected five cron fields/],
+  [{ cron: '@reboot' }, /backups\.cron: "@reboot" — expected five cron fields/],
   [{ cron: '0 24 * * *' }, /whose hour is .* within 0-23, not "24"/],
   [{ cron: '*/0 * * * *' }, /whose minute is .* not "\*\/0"/],
   [{ cron: '0, 5-1 * * *' }, /whose minute is .* not ""/],

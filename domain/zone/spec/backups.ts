@@ -1,7 +1,7 @@
 /** The `backups` section of the zone file. */
 import { z } from 'zod';
-import { isTimeZone } from '../../cron.ts';
-import { DAY, HOUR, MINUTE } from '../../durations.ts';
+import { isStoredTimeZone } from '../../cron.ts';
+import { DAY, HOUR, MAX_DURATION_MS, MINUTE } from '../../durations.ts';
 import { MIN_DRILL_INTERVAL_MS } from '../../etcd/drill-settings.ts';
 import {
   cronCadence,
@@ -13,12 +13,18 @@ import {
 import { wholeNumber } from './fields.ts';
 import { zoneNumber } from './zone-names.ts';
 
-const UNIT_MS: Readonly<Record<string, number>> = { m: MINUTE, h: HOUR, d: DAY };
+const UNIT_MS: Readonly<Record<string, number>> = { d: DAY, h: HOUR, m: MINUTE, s: 1_000, ms: 1 };
 
 /** Converts `30m`, `6h` or `1d` to milliseconds, and anything else to NaN. */
-function intervalMs(text: string): number {
-  const [, count, unit = ''] = /^(\d{1,4})([mhd])$/.exec(text) ?? [];
-  return Number(count) * (UNIT_MS[unit] ?? NaN);
+export function intervalMs(text: string): number {
+  const [, count, unit = ''] = /^(\d+)(ms|[smhd])$/.exec(text) ?? [];
+  return Math.min(Number(count) * (UNIT_MS[unit] ?? NaN), MAX_DURATION_MS);
+}
+
+/** Writes an interval in the form that a manifest stores: a whole number of the largest unit that fits. */
+export function intervalText(ms: number): string {
+  const [unit, size] = Object.entries(UNIT_MS).find(([, one]) => ms % one === 0) ?? ['ms', 1];
+  return `${ms / size}${unit}`;
 }
 
 const INTERVAL = 'an interval of at least 10 minutes, e.g. "30m", "6h" or "1d"';
@@ -29,7 +35,7 @@ export const cadenceFields = {
     .string({ error: INTERVAL })
     .refine((text) => intervalMs(text) >= MIN_SCHEDULE_INTERVAL_MS, { error: INTERVAL })
     .optional()
-    .meta({ description: 'Interval between runs, e.g. "30m", "6h" or "1d". At least 10 minutes.' }),
+    .meta({ description: 'Interval between runs, e.g. "30m", "1h30m", "1d" or "1w". At least 10 minutes.' }),
   cron: z
     .string({ error: 'a cron expression in quotes, e.g. "30 2 * * *"' })
     .superRefine((text, context) => {
@@ -39,11 +45,11 @@ export const cadenceFields = {
     .optional()
     .meta({
       description:
-        'Five-field cron expression, e.g. "30 2 * * *", instead of "every". Its runs must be at least 10 minutes apart.',
+        'Five-field cron expression, e.g. "30 2 * * *" or "@daily", instead of "every". Its runs must be at least 10 minutes apart.',
     }),
   timeZone: z
     .string({ error: EXPECTED_TIME_ZONE })
-    .refine(isTimeZone, { error: EXPECTED_TIME_ZONE })
+    .refine(isStoredTimeZone, { error: EXPECTED_TIME_ZONE })
     .optional()
     .meta({ description: 'IANA time zone of "cron", e.g. "Europe/Berlin". Default: "UTC".' }),
 };
