@@ -17,7 +17,13 @@ import {
   type ProjectSettings,
   type ZoneSettings,
 } from './settings.ts';
-import { ownCaFiles, renderContextFile, STARTER_SERVICES_YAML, renderZoneFile } from './templates.ts';
+import {
+  ownCaFiles,
+  renderContextFile,
+  STARTER_SERVICES_YAML,
+  renderZoneFile,
+  withSchemaLine,
+} from './templates.ts';
 
 export interface Project {
   /** Name of the context that the project belongs to. */
@@ -72,7 +78,7 @@ export function createAwsProject(directory: string, options: ProjectOptions): Pr
     checkReusable(contextFile, settings, options);
     return createProject(directory, settings, project, []);
   }
-  const text = renderContextFile(settings);
+  const text = withSchemaLine('context', contextFile, renderContextFile(settings));
   parse(contextSchema, parseYaml(text, contextFile, contextSchema), 'the new context');
   return createProject(directory, settings, project, [{ path: contextFile, text }, ...newCaFiles(settings)]);
 }
@@ -101,13 +107,13 @@ function createProject(
 ): Project {
   const zoneFile = zoneFileIn(directory);
   const servicesFile = servicesFileIn(directory);
-  const text = renderZoneFile(settings);
+  const text = withSchemaLine('zone', zoneFile, renderZoneFile(settings));
   const spec = parse(zoneSpecSchema, parseYaml(text, zoneFile, zoneSpecSchema), 'the new zone file');
   assertNoProjectFiles(directory);
   const files = [
     ...otherFiles,
     { path: zoneFile, text },
-    { path: servicesFile, text: STARTER_SERVICES_YAML },
+    { path: servicesFile, text: withSchemaLine('services', servicesFile, STARTER_SERVICES_YAML) },
   ];
   writeAll(files);
   return {

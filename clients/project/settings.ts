@@ -1,6 +1,7 @@
 /** The settings of a new project: the user's options plus defaults, validated with the schemas of the target files. */
 import { z } from 'zod';
 import { SANDBOX_CONTEXT_NAME } from '../../connections/contexts.ts';
+import { regionSpellingProblem } from '../../domain/aws/partitions.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -61,7 +62,10 @@ const zoneFields = zoneFileSchema.shape;
 const hostAndPort = contextSchema.shape.temporal.unwrap().shape.address;
 
 const RULES = {
-  region: zoneFields.region,
+  region: zoneFields.region.superRefine((region, context) => {
+    const message = context.issues.length === 0 ? regionSpellingProblem(region) : undefined;
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  }),
   domain: zoneFields.environment.shape.domain,
   name: zoneFields.environment.shape.name.refine(
     (name) => name !== SANDBOX_CONTEXT_NAME,

@@ -1,6 +1,8 @@
 /** The text of the files that `zonewright init` writes. They are templates, not serialized objects, because they carry comments. */
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { stringify } from 'yaml';
+import { CODE_ROOT } from '../../bin/installation.ts';
 import { dataFolder } from '../serve/data-folder.ts';
 import { portOf, type ProjectSettings, type ZoneSettings } from './settings.ts';
 
@@ -11,6 +13,17 @@ export const STARTER_SERVICE_NAME = 'hello';
 /** Formats a string as a YAML scalar, quoting it if YAML would otherwise read another type, as for `1.10`. */
 const scalar = (value: string): string => stringify(value, { lineWidth: 0 }).trimEnd();
 const list = (values: readonly string[]): string => `[${values.map(scalar).join(', ')}]`;
+
+/**
+ * Prepends the comment that tells an editor which of the installed JSON Schemas to use. If zonewright is installed
+ * inside the project, the path is relative, so that it works in every clone.
+ */
+export function withSchemaLine(kind: 'context' | 'services' | 'zone', file: string, text: string): string {
+  const schema = join(CODE_ROOT, 'schema', `${kind}.schema.json`);
+  const inside = relative(dirname(file), schema);
+  const location = /^\w[\w@./-]*$/.test(inside) ? `./${inside}` : pathToFileURL(schema).href;
+  return `# yaml-language-server: $schema=${location}\n${text}`;
+}
 
 const isLoopback = (address: string): boolean => /^(127\.[\d.]+|localhost|\[::1\]):/.test(address);
 
@@ -125,6 +138,7 @@ export const STARTER_SERVICES_YAML = `# The services that run in a zone. "zonewr
 ${STARTER_SERVICE_NAME}:
   num_instances: 2
   min_available: 1 # instances that stay up while a node is drained
+  one_per_node: false # true: never two instances on one worker node
   public_endpoints:
     - name: ${STARTER_SERVICE_NAME} # the border routes requests for ${STARTER_SERVICE_NAME}.<any domain> to it
       port: 8080

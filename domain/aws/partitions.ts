@@ -1,3 +1,5 @@
+import { nearestWord } from '../text/spelling.ts';
+
 /**
  * AWS partitions and their region patterns, from `partitions.json` of the AWS SDKs. A region belongs to the first
  * partition that matches, so new regions need no change here.
@@ -19,6 +21,15 @@ export const REGION_PATTERN = new RegExp(
     .map(({ source }) => source)
     .join('|'),
 );
+
+/** For a region that matches the pattern but names no compass direction, returns what was expected. */
+export function regionSpellingProblem(region: string): string | undefined {
+  const directions = 'central north south east west northeast northwest southeast southwest'.split(' ');
+  const word = region.split('-').at(-2) ?? '';
+  if (directions.includes(word)) return undefined;
+  const meant = nearestWord(word, directions);
+  return `an AWS region${meant === undefined ? ', e.g. "eu-central-1"' : `; did you mean "${region.replace(`-${word}-`, `-${meant}-`)}"?`}`;
+}
 
 /** The partition in a region's ARNs. https://docs.aws.amazon.com/IAM/latest/UserGuide/reference-arns.html */
 export const partitionOf = (region: string): string =>

@@ -33,7 +33,11 @@ export function addInitCommand(program: CliCommand): void {
       "three comma-separated availability zones (default: the region's first three)",
       commaList,
     )
-    .option('--ssh-from <cidrs>', 'IPv4 ranges that may connect by SSH (default: none)', commaList)
+    .option(
+      '--ssh-from <cidrs>',
+      'comma-separated IPv4 ranges that may connect by SSH (default: none)',
+      commaList,
+    )
     .option('--bucket <name>', 'S3 bucket for zone state and backups (default: derived from the domain)')
     .option('--profile <name>', 'AWS profile (default: the credential chain of the AWS SDK)')
     .option(
@@ -57,6 +61,7 @@ export function addInitCommand(program: CliCommand): void {
 }
 
 async function initProject(output: Output, directory: string, options: InitOptions): Promise<void> {
+  assertIsNoListItem(directory, options);
   const project = options.sandbox ? await forSandbox(directory) : await forAws(output, directory, options);
   const steps = options.sandbox ? sandboxSteps(project) : awsSteps(project);
   const reused = project.contextFile !== null && !project.written.includes(project.contextFile);
@@ -67,6 +72,17 @@ async function initProject(output: Output, directory: string, options: InitOptio
     ...steps,
   ];
   output.result({ format: 'project/1', ...project }, lines.join('\n'));
+}
+
+/** In `--ssh-from A B`, the shell passes B as the directory. @throws {ClientError} if it looks like an item of a list */
+function assertIsNoListItem(directory: string, { sshFrom, availabilityZones }: InitOptions): void {
+  const isRange = sshFrom !== undefined && /^(\d+(\.\d+){3}|[\da-f]*:[\da-f:]*)([/,]|$)/.test(directory);
+  const isZone = availabilityZones !== undefined && /^([a-z]+-){2,3}\d[a-z](,|$)/.test(directory);
+  if (!isRange && !isZone) return;
+  const [flag, items] = isRange ? ['--ssh-from', sshFrom] : ['--availability-zones', availabilityZones ?? []];
+  throw new ClientError(EXIT.usage, `Cannot use "${directory}" as the directory of the project`, {
+    expectation: `commas between the values: ${flag} ${[...items, directory].filter(Boolean).join(',')}`,
+  });
 }
 
 async function forSandbox(directory: string): Promise<Project> {
