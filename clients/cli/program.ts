@@ -30,6 +30,7 @@ import { addScheduleCommands } from './etcd/schedule.ts';
 import { addStartCommand } from './sandbox/start.ts';
 import { addTemporalCommands } from './setup/temporal.ts';
 import { addToolchainCommands } from './setup/toolchain.ts';
+import { addValidateCommand } from './setup/validate.ts';
 import { addWorkersCommands } from './servers/workers.ts';
 import { addZoneCommands } from './zone/commands.ts';
 
@@ -37,7 +38,14 @@ type AddCommands = (program: CliCommand, build: () => CliCommand) => void;
 
 /** The top-level commands, under the headings and in the order of the help. */
 const COMMAND_GROUPS: Readonly<Record<string, readonly AddCommands[]>> = {
-  'Get started': [addStartCommand, addInitCommand, addContextCommands, addAwsCommands, addDoctorCommand],
+  'Get started': [
+    addStartCommand,
+    addInitCommand,
+    addValidateCommand,
+    addContextCommands,
+    addAwsCommands,
+    addDoctorCommand,
+  ],
   'Manage zones': [addZoneCommands, addNodeCommands, addImageCommands, addEtcdCommands, addMigrateCommand],
   'Deploy services': [addServiceCommands, addSecretCommands, addPkiCommands],
   'Follow and control operations': [addOpCommands, addScheduleCommands, addDashboardCommand],

@@ -6,6 +6,7 @@
 import type { OperationInputs, OperationResults } from './operation-types.ts';
 
 export type { OperationInputs, OperationResults };
+export type { ServicesFile, ZoneFile } from './operation-types.ts';
 
 /** The name of an operation's Temporal workflow type, such as `RollingServiceUpdate`. */
 export type OperationType = keyof OperationInputs;

@@ -42,6 +42,7 @@ import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { TemporalSetup } from '../setup/temporal.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
+import type { ValidatedFile } from '../validate/validate.ts';
 import type { ZoneKeys } from '../zones/keys.ts';
 import type { AutoReplaceState } from '../../planning/zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
@@ -223,6 +224,8 @@ export interface Documents {
 
   /** `init`: the files of the new project. */
   'project/1': Project;
+  /** `validate`: the result for each file, in the order of the arguments. `valid` is true if none has an error. */
+  'validation/1': { readonly valid: boolean; readonly files: readonly ValidatedFile[] };
 
   /** `context list`: the names of the context files, and which one the CLI currently uses. */
   'contexts/1': { readonly contexts: readonly { readonly name: string; readonly current: boolean }[] };
