@@ -96,7 +96,13 @@ async function readLayers(
   const whole = base === undefined ? document : { ...inheritedSettings(base), ...(document as object) };
   const [{ extends: _, kubernetes, ...own }] = await validateDocument(path, document, [
     () => parse(recipeFileSchema, whole, path),
-    () => assertRecipeSourcesExist(recipeSources.parse(document), folder, toolNames),
+    // The built-in recipe names only known tools, and listing them loads the whole toolchain.
+    () =>
+      assertRecipeSourcesExist(
+        recipeSources.parse(document),
+        folder,
+        folder === BUILTIN_FOLDER ? undefined : toolNames,
+      ),
   ]);
   if (base === undefined) return { recipe: own, layers: [{ ...own, folder }], kubernetes, document };
   const kept = withoutReplaced(base, own);
