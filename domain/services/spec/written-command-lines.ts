@@ -83,7 +83,7 @@ function normalizeEntry(entry: string, path: string, findings: CommandLineFindin
     return splitShellWords(withoutComments(entry, path, findings)) ?? [entry];
   if (second === '-e' || DOCKER_OPTION_NAMES.has(/^--([a-z-]+)/.exec(second)?.[1] ?? ''))
     findings.notes.push(
-      `${path} is read as one option, whose value includes "${second}"; put the value in quotes, or each option in its own entry`,
+      `${path} is read as one option, whose value includes "${second.replace(/=.*/, '')}"; put the value in quotes, or each option in its own entry`,
     );
   return [entry];
 }
