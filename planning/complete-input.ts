@@ -1,4 +1,5 @@
 /** Completes a hand-written input. A Temporal worker runs this code, in the place of a client. */
+import { withWarningsSentTo } from '../connections/deprecation.ts';
 import { ZonewrightError } from '../domain/errors.ts';
 import {
   parseHandWrittenInput,
@@ -52,7 +53,11 @@ async function prepare(
   const { options, shortInput } = parseHandWrittenInput(type, input);
   const { actor, reason, onFailure, ifFree } = options;
   const questionDeadlineMs = durationMs(options, 'questionDeadline', `the input of ${type}`);
-  const first = await planOperation(sources, type, shortInput);
+  const warnings = new Set<string>();
+  const first = await withWarningsSentTo(
+    (line) => warnings.add(line),
+    () => planOperation(sources, type, shortInput),
+  );
   const request =
     (baked === undefined ? undefined : first.needs?.then(baked as OperationResult<'BakeAmi'>)) ?? first;
   const bake = request.needs?.bake;
@@ -66,7 +71,8 @@ async function prepare(
   const planned = {
     standardId: request.id,
     input: { ...request.input, ...common } as PlannedInput['input'],
-    plan: planText(request),
+    // The user has no terminal, so warnings are shown with the plan.
+    plan: [...warnings, planText(request)].join('\n'),
     hash: request.hash,
     question: request.question,
     hasUploads: (bake ?? request).provide !== undefined,

@@ -208,18 +208,6 @@ export interface OperationInputs {
     /** With `disarm`: also clear CORRUPT alarms. This does not repair the data. */
     readonly corrupt?: boolean | undefined;
   };
-  readonly RotateKeys: {
-    /** The name of the zone, e.g. `zone03`. */
-    readonly zone: string;
-    /** What to replace. Required without `resume`. */
-    readonly targets?: readonly string[] | undefined;
-    /** Continue the rotation that is under way. */
-    readonly resume?: boolean | undefined;
-    /** The last phase to run. Default: all that remain. */
-    readonly until?: 'trust' | 'use' | 'drop' | undefined;
-    /** Restart the pods that know only the old Kubernetes CA. Default: true. */
-    readonly restartPods?: boolean | undefined;
-  };
   readonly EtcdRestore: {
     /** The name of the zone, e.g. `zone03`. */
     readonly zone: string;
@@ -239,6 +227,18 @@ export interface OperationInputs {
     readonly allNamespaces?: boolean | undefined;
     /** Take the objects from a backup of this zone, which need not exist any more. */
     readonly fromZone?: string | undefined;
+  };
+  readonly RotateKeys: {
+    /** The name of the zone, e.g. `zone03`. */
+    readonly zone: string;
+    /** What to replace. Required without `resume`. */
+    readonly targets?: readonly string[] | undefined;
+    /** Continue the rotation that is under way. */
+    readonly resume?: boolean | undefined;
+    /** The last phase to run. Default: all that remain. */
+    readonly until?: 'trust' | 'use' | 'drop' | undefined;
+    /** Restart the pods that know only the old Kubernetes CA. Default: true. */
+    readonly restartPods?: boolean | undefined;
   };
   readonly RecoverZone: {
     /** The path of a zone file. */
@@ -1176,27 +1176,6 @@ export interface OperationResults {
       readonly cluster: 'discovery' | 'kubernetes';
     })[];
   };
-  readonly RotateKeys: {
-    readonly zone: string;
-    readonly targets: readonly (
-      | 'discovery-ca'
-      | 'etcd-ca'
-      | 'front-proxy-ca'
-      | 'kubernetes-ca'
-      | 'machine-keys'
-      | 'secrets-encryption'
-      | 'service-account'
-      | 'services-ca'
-      | 'ssh-hosts-ca'
-      | 'ssh-people-ca'
-    )[];
-    /** The phases that this operation ran. */
-    readonly phases: readonly ('drop' | 'trust' | 'use')[];
-    /** The phases that remain. Empty if the rotation is complete. */
-    readonly left: readonly ('drop' | 'trust' | 'use')[];
-    /** The backup that holds the new keys. Absent if they are not in use yet, or the backup failed. */
-    readonly backup?: string;
-  };
   readonly EtcdRestore: {
     readonly zone: string;
     readonly backup: string;
@@ -1236,6 +1215,27 @@ export interface OperationResults {
     };
     /** The backup that holds the previous state of the overwritten objects. Absent if none was overwritten. */
     readonly safety?: string;
+  };
+  readonly RotateKeys: {
+    readonly zone: string;
+    readonly targets: readonly (
+      | 'discovery-ca'
+      | 'etcd-ca'
+      | 'front-proxy-ca'
+      | 'kubernetes-ca'
+      | 'machine-keys'
+      | 'secrets-encryption'
+      | 'service-account'
+      | 'services-ca'
+      | 'ssh-hosts-ca'
+      | 'ssh-people-ca'
+    )[];
+    /** The phases that this operation ran. */
+    readonly phases: readonly ('drop' | 'trust' | 'use')[];
+    /** The phases that remain. Empty if the rotation is complete. */
+    readonly left: readonly ('drop' | 'trust' | 'use')[];
+    /** The backup that holds the new keys. Absent if they are not in use yet, or the backup failed. */
+    readonly backup?: string;
   };
   readonly RecoverZone: {
     /** The zone that was built. */
@@ -1286,11 +1286,11 @@ export interface OperationResults {
   readonly CleanUp: {
     /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
     readonly cutOff: readonly {
-      /** The operation id, as in tags and records. */
-      readonly operation: string;
       readonly zone?: string;
       /** `terminated` and `timed out`: it ended without undoing its steps. In the other cases Temporal no longer knows it: its record says that it ended (`forgotten`) or that its resources were to be kept (`kept`), or it has no record (`unknown`). */
       readonly outcome: 'forgotten' | 'kept' | 'terminated' | 'timed out' | 'unknown';
+      /** The operation id, as in tags and records. */
+      readonly operation: string;
     }[];
     /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */
     readonly left: readonly {

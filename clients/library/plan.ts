@@ -46,10 +46,7 @@ export async function createPlan<T extends OperationType>(
     progress,
   };
   try {
-    return publicPlan(
-      connection,
-      await planOperation(sources, type, withFractionsAsText(input) as ShortInput<T>),
-    );
+    return publicPlan(connection, await planOperation(sources, type, input as ShortInput<T>));
   } catch (error) {
     // The CLI refuses a roll to the running version. For a program that runs again, that is nothing to do.
     if (!(error instanceof ZonewrightError) || error.details['isUnchanged'] !== true) throw error;
@@ -57,22 +54,6 @@ export async function createPlan<T extends OperationType>(
     const { zone, service, version } = error.details as Record<string, string>;
     return planWithNothingToDo(connection, type, `${service} of ${zone} already runs version ${version}`);
   }
-}
-
-/**
- * Converts fractions in an inline document to text where text is expected. Planning refuses them, because a JSON input
- * may have said `1.10`. A program's number has no such spelling to lose.
- */
-function withFractionsAsText(value: unknown, key = '', depth = 0): unknown {
-  if (typeof value !== 'object' || value === null || depth > 5) return value;
-  const holdsText = ['args', 'environment', 'labels', 'tags'].includes(key);
-  const convert = (item: unknown, name: string): unknown =>
-    holdsText && Number.isFinite(item) && !Number.isInteger(item)
-      ? String(item)
-      : withFractionsAsText(item, name, depth + 1);
-  if (Array.isArray(value)) return value.map((item) => convert(item, ''));
-  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, convert(item, name)]));
 }
 
 /** While a roll is open, the recorded version of its service is not the one that will run. */

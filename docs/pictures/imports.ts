@@ -5,7 +5,8 @@ import { join } from 'node:path/posix';
 const ROOT = join(import.meta.dirname, '../..');
 
 export const TOP_LEVEL_FOLDERS: readonly string[] = [
-  'clients', 'planning',
+  'clients',
+  'planning',
   'workers',
   'workflows',
   'activities',

@@ -54,18 +54,27 @@ export function parseYamlDocuments(source: string | Uint8Array, where: string, s
 
 /**
  * `parseYaml` for a document inside an operation's input, which has already been parsed as JSON. It has no lines, and
- * the text of its numbers is lost: 1.1 may have been written as `1.10`, so only whole numbers are accepted as text.
+ * the text of its numbers is lost. A huge one has been rounded, so it is not accepted as text.
+ *
+ * @param onFraction told of each fraction that is read as text, because 1.1 may have been written as `1.10`
  */
-export function parseInlineDocument(contents: object, where: string, schema?: Schema): unknown {
-  return read(JSON.stringify(contents), where, schema, 1, true)[0] ?? null;
+export function parseInlineDocument(
+  contents: object,
+  where: string,
+  schema: Schema | undefined,
+  onFraction: OnFraction,
+): unknown {
+  return read(JSON.stringify(contents), where, schema, 1, onFraction)[0] ?? null;
 }
+
+type OnFraction = (text: string) => void;
 
 function read(
   source: string | Uint8Array,
   where: string,
   schema: Schema | undefined,
   maxDocuments: number,
-  isInline = false,
+  inline?: OnFraction,
 ): unknown[] {
   if (source.length > USER_INPUT_LIMITS.fileBytes)
     throw new InvalidInput(where, [{ path: 'file', value: where, expected: LIMIT_MESSAGES.fileBytes }]);
@@ -76,7 +85,7 @@ function read(
   const composer = new Composer({ merge: true, resolveKnownTags: false, uniqueKeys: false });
   const all = [...composer.compose(tokensOf(text, refuse), true, text.length)];
   const documents = all.filter((document) => !isEmpty(document));
-  const tree = new Tree(refuse, schema !== undefined, isInline);
+  const tree = new Tree(refuse, schema !== undefined, inline);
   for (const { contents } of documents) tree.add(contents);
   const problems = [
     ...all.flatMap(syntaxProblems),
@@ -90,7 +99,7 @@ function read(
   return documents.map(({ contents }) => {
     const value = tree.value(contents, schema === undefined ? [] : [schema]);
     const finder: LineFinder = (path) => lineAt(tree.offsetOfPath(contents, path));
-    if (!isInline) rememberLines(value, finder);
+    if (!inline) rememberLines(value, finder);
     return value;
   });
 }
@@ -190,14 +199,15 @@ class Tree {
   readonly #fields = new Map<unknown, ReadonlyMap<string, Pair>>();
   readonly #refuse: Refuse;
   readonly #hasSchema: boolean;
-  readonly #isInline: boolean;
+  /** Set for an inline document. */
+  readonly #inline: OnFraction | undefined;
   #values = 0;
   #characters = 0;
 
-  constructor(refuse: Refuse, hasSchema: boolean, isInline: boolean) {
+  constructor(refuse: Refuse, hasSchema: boolean, inline: OnFraction | undefined) {
     this.#refuse = refuse;
     this.#hasSchema = hasSchema;
-    this.#isInline = isInline;
+    this.#inline = inline;
   }
 
   /** Resolves the aliases of one YAML document and checks its size against the limits. */
@@ -209,8 +219,11 @@ class Tree {
   value(written: unknown, schemas: readonly Schema[]): unknown {
     const node = this.#resolved(written);
     if (isScalar(node)) {
-      const isInexact = this.#isInline && typeof node.value === 'number' && !Number.isSafeInteger(node.value);
-      return isInexact ? node.value : coerceScalar(schemas, node.value, node.source ?? '');
+      const value = coerceScalar(schemas, node.value, node.source ?? '');
+      if (!this.#inline || typeof node.value !== 'number' || typeof value !== 'string') return value;
+      if (Math.abs(node.value) > Number.MAX_SAFE_INTEGER) return node.value;
+      if (!Number.isInteger(node.value)) this.#inline(value);
+      return value;
     }
     if (isSeq(node)) {
       const entry = childSchemas(schemas, 0);
@@ -224,7 +237,7 @@ class Tree {
       const field = childSchemas(schemas, key);
       const value = this.value(pair.value, field);
       // Programs write null for a field that they have not set.
-      if (value === null && !this.#isInline && isAmbiguousIfEmpty(field, key)) return [key, null] as const;
+      if (value === null && !this.#inline && isAmbiguousIfEmpty(field, key)) return [key, null] as const;
       return [key, coerceField(field, key, value)] as const;
     });
     const map = Object.fromEntries(entries.filter(([, value]) => value !== undefined));

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
+import { printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
 import { parseInlineDocument, parseYaml } from '../../domain/input/yaml.ts';
@@ -27,7 +28,12 @@ export const documentName = (document: UserDocument): string =>
  */
 export async function readYamlFile(file: UserDocument, what: string, schema?: z.ZodType): Promise<unknown> {
   // An inline document goes through the parser too, which applies the limits and accepts the forms that a file may use.
-  if (typeof file !== 'string') return parseInlineDocument(file.contents, file.name, schema);
+  if (typeof file !== 'string')
+    return parseInlineDocument(file.contents, file.name, schema, (text) =>
+      printWarning(
+        `warning: ${file.name}: the number ${text} is read as the text "${text}"; write it as a string`,
+      ),
+    );
   return parseYaml(await readUserFile(file, what), file, schema);
 }
 

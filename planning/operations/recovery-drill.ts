@@ -115,7 +115,9 @@ function assertValidOptions({ backup = LATEST_BACKUP_ALIAS, timeoutMs, cadence }
 
 /** @param hosted the zone numbers of this AWS account */
 function allowedNumbers(into: string | undefined, hosted: readonly number[]): number[] {
-  const allowed = hosted.filter((number) => into === undefined || zoneName(number) === into);
+  const allowed = hosted.filter(
+    (number) => into === undefined || [zoneName(number), String(number)].includes(into),
+  );
   if (allowed.length > 0) return allowed;
   throw new ClientError('usage', `Cannot use --into "${into}"`, {
     expectation:

@@ -173,12 +173,19 @@ test('a line of args can be commented out, and any other "#" is text', async () 
   assert.deepEqual(args, ['--to', '#general', '-c', '\n# kept', '#', 'too']);
 });
 
-test('in an inline document, only a whole number is accepted as text', async () => {
+test('where an inline document needs text, a rounded number is refused and a fraction gives a warning', async () => {
   const { services: contents } = JSON.parse(textOf('inline-numbers.json'));
   await refused(
     () => readServices({ name: 'services', contents }),
-    /\n {2}a\.containers\[0\]\.environment\.V: 1\.1 — expected text.*environment\.ID: /s,
+    /\n {2}a\.containers\[0\]\.environment\.ID: .* — expected text/,
   );
+  delete contents.a.containers[0].environment.ID;
+  const warnings = [];
+  await withWarningsSentTo(
+    (line) => warnings.push(line),
+    () => readServices({ name: 'services', contents }),
+  );
+  assert.match(warnings.join(), /the number 1\.1 is read as the text "1\.1"/);
   Object.assign(contents.a.containers[0], {
     environment: { V: '1.10', N: 8, B: true },
     resources: { cpu: 0.5 },

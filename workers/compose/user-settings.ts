@@ -152,7 +152,9 @@ function fromVariables(env: Variables, mounts: string): Omit<UserSettings, 'slac
   const context = parse(contextSchema, written, 'the context that .env describes');
   const { keys, sharing } = keysWithSharedDefault(env);
   const shared = sharing.length > 1 ? ` These services share AWS credentials: ${sharing.join(', ')}.` : '';
-  printDeprecationWarning(`.env without CONTEXT_NAME; see docs/control-plane/running.md#docker-compose.${shared}`);
+  printDeprecationWarning(
+    `.env without CONTEXT_NAME; see docs/control-plane/running.md#docker-compose.${shared}`,
+  );
   return {
     context: { ...context, zoneProxy },
     keys,

@@ -39,10 +39,9 @@ const variable = z
   .refine((name) => !name.startsWith(RESERVED_VARIABLE_PREFIX), {
     error: `another name: the prefix ${RESERVED_VARIABLE_PREFIX} is reserved`,
   });
+const notText = { error: 'text, in quotes if YAML could read it as another type' };
 /** The value of an environment variable. Fractions and booleans are refused: as text they might not be as written. */
-const variableValue = z.union([z.string(), z.int().transform(String)], {
-  error: 'text, in quotes if YAML could read it as another type',
-});
+const variableValue = z.union([z.string(), z.int(notText).transform(String)], notText);
 
 const resources = z.strictObject({
   cpu: cpuQuantity.optional().meta({
