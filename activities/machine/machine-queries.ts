@@ -22,7 +22,7 @@ import {
 } from '../../domain/zone/state/witnesses.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
-import { describeControlPlane } from '../../planning/zones/ec2-readers.ts';
+import { describeControlPlane } from '../../planning/account/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readManifest } from '../cloud/store/manifests.ts';

@@ -25,7 +25,7 @@ import {
   readNewZoneSpec,
   type PricedZone,
 } from '../../planning/operations/create-zone.ts';
-import { describeImageTags } from '../../planning/zones/ec2-readers.ts';
+import { describeImageTags } from '../../planning/account/ec2-readers.ts';
 import { startOperation, type StartableRequest, type StartFunction } from '../operations/start.ts';
 import {
   downloadRecipe,

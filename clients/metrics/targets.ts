@@ -5,7 +5,7 @@ import {
   scrapeTargets,
   type PrometheusTargetGroup,
 } from '../../domain/services/state/metrics-targets.ts';
-import { readZoneState } from '../../planning/services/zone-state.ts';
+import { readZoneState } from '../../planning/zones/zone-state.ts';
 import { queryServiceDiscoveryState } from '../../planning/zones/inspect.ts';
 
 /**

@@ -15,7 +15,7 @@ import { listZoneBackups, readZoneBackupRetention } from '../../planning/etcd/ba
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
 import { readEnvironmentRecord } from '../../planning/zones/environment.ts';
-import { readZoneStateForManifest } from '../../planning/services/zone-state.ts';
+import { readZoneStateForManifest } from '../../planning/zones/zone-state.ts';
 import { diagnoseZone, type ZoneDiagnosis } from './health.ts';
 import { queryClusterState } from '../../planning/zones/inspect.ts';
 import {

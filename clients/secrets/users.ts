@@ -4,7 +4,7 @@ import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-s
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
-import { readZoneStates } from '../../planning/services/zone-state.ts';
+import { readZoneStates } from '../../planning/zones/zone-state.ts';
 import { listSecretNames } from '../../planning/secrets/store.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
 

@@ -6,7 +6,7 @@ import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { describeInstances } from '../zones/ec2-readers.ts';
+import { describeInstances } from '../account/ec2-readers.ts';
 
 const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2Sdk();
 

@@ -11,7 +11,7 @@ import { withOAuth2ClientVersions } from '../../domain/services/state/registrati
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { defined, invalidKey, refuseTogether, requireDocument } from '../input/short-input.ts';
-import { requireService, readZoneState } from '../services/zone-state.ts';
+import { requireService, readZoneState } from '../zones/zone-state.ts';
 import { uploadServicesSpec } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';

@@ -11,7 +11,7 @@ import {
   type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
 import { formatTable } from '../text/table.ts';
-import { deletedSchedulesText, tryListScheduleIds } from '../zones/zone-schedules.ts';
+import { deletedSchedulesText, tryListScheduleIds } from '../runs/zone-schedules.ts';
 import { findDnsNamesPointingAtZone, readEnvironmentRecord } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import type { OperationRequest } from '../request.ts';
@@ -21,7 +21,7 @@ import {
   describeZoneDestructionImpact,
   zoneDestructionLines,
 } from '../zones/destruction-impact.ts';
-import { readZoneStateForManifest } from '../services/zone-state.ts';
+import { readZoneStateForManifest } from '../zones/zone-state.ts';
 
 /**
  * Plans the destruction of a zone.

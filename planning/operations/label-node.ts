@@ -8,7 +8,7 @@ import {
   labelChangesSchema,
   type LabelPlan,
 } from '../../domain/zone/operations/label.ts';
-import { readZoneStateForManifest } from '../services/zone-state.ts';
+import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';

@@ -25,7 +25,7 @@ import { listSchedules, getScheduleDetails } from '../runs/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
 import { formatTable } from '../text/table.ts';
-import { describeImageTags } from '../zones/ec2-readers.ts';
+import { describeImageTags } from '../account/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { listZoneMachines, describeMachineStates } from '../zones/machines.ts';
 import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';

@@ -20,7 +20,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
 import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
 import { requireDocument } from '../input/short-input.ts';
-import { describeImageTags } from '../zones/ec2-readers.ts';
+import { describeImageTags } from '../account/ec2-readers.ts';
 import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';

@@ -26,7 +26,7 @@ import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.t
 import { readPrices } from '../account/prices.ts';
 import { assertWithinQuotas, formatQuotaUsage, quotaNeedsOf } from '../account/quotas.ts';
 import { durationMs } from '../input/short-input.ts';
-import { describeImageTags } from '../zones/ec2-readers.ts';
+import { describeImageTags } from '../account/ec2-readers.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { listZoneManifests } from '../zones/manifests.ts';
 import { checkZoneDomain } from '../zones/naming.ts';

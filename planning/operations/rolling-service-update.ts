@@ -3,7 +3,7 @@ import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { defined, documentOf, invalidKey, refuseTogether } from '../input/short-input.ts';
-import { requireService, readZoneState } from '../services/zone-state.ts';
+import { requireService, readZoneState } from '../zones/zone-state.ts';
 import { readServices, withContainerImages } from '../services/read-services.ts';
 import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';

@@ -172,7 +172,7 @@ async function drainedBy(
 ): Promise<string[]> {
   const removedWorkers = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
   if (removedWorkers.length === 0) return [];
-  const { readZoneStateForManifest } = await import('../services/zone-state.ts');
+  const { readZoneStateForManifest } = await import('../zones/zone-state.ts');
   const { recorded } = await readZoneStateForManifest(aws, bucket, manifest);
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
     placement === undefined || removedWorkers.some((machine) => machine in placement.nodes) ? [service] : [],

@@ -3,7 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
 import { formatTable } from '../text/table.ts';
-import { deletedSchedulesText, tryListScheduleIds } from '../zones/zone-schedules.ts';
+import { deletedSchedulesText, tryListScheduleIds } from '../runs/zone-schedules.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';
 import { readZoneManifest } from '../zones/manifests.ts';

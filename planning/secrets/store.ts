@@ -26,7 +26,7 @@ import {
   type StoredSecret,
 } from '../../domain/services/state/secret-versions.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
-import { readZoneStates } from '../services/zone-state.ts';
+import { readZoneStates } from '../zones/zone-state.ts';
 
 export const listSecretNames = (context: ZonewrightContext): Promise<string[]> =>
   withAws(context, async (aws) => {

@@ -10,7 +10,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
-import { requireService } from './zone-state.ts';
+import { requireService } from '../zones/zone-state.ts';
 
 /**
  * Reads a service's revisions, oldest first. Also works for a removed service.

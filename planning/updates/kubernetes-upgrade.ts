@@ -23,7 +23,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { describeImageTags } from '../zones/ec2-readers.ts';
+import { describeImageTags } from '../account/ec2-readers.ts';
 
 /** Refuses a version before its programs are downloaded for the image. @throws {InvalidInput} */
 export function assertVersionCanChange(manifest: ZoneManifest, spec: ZoneSpec, file: string): void {

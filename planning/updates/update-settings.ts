@@ -84,7 +84,7 @@ export async function prepareSettingsUpdate(
 }
 
 async function readZoneState(context: ZonewrightContext, manifest: ZoneManifest): Promise<ZoneState> {
-  const { readZoneStateForManifest } = await import('../services/zone-state.ts');
+  const { readZoneStateForManifest } = await import('../zones/zone-state.ts');
   return withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest));
 }
 

@@ -91,7 +91,7 @@ async function serviceLogs(
 ): Promise<ExitCode> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { findZone } = await import('../../../planning/zones/find-zone.ts');
-  const { requireService, readZoneState } = await import('../../../planning/services/zone-state.ts');
+  const { requireService, readZoneState } = await import('../../../planning/zones/zone-state.ts');
   const { streamInstanceLogs } = await import('../../access/instance-logs.ts');
   const { instance, gone } = options;
   // `--gone` reads the log store without checking that the service exists, because it might have been removed.

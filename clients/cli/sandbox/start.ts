@@ -207,7 +207,7 @@ async function runChapters(
 
 async function hasDemoService({ zone }: ZoneManifest): Promise<boolean> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readZoneState } = await import('../../../planning/services/zone-state.ts');
+  const { readZoneState } = await import('../../../planning/zones/zone-state.ts');
   const { DEMO_SERVICE } = await import('./demo.ts');
   return DEMO_SERVICE in (await readZoneState(loadContext(), zone)).recorded;
 }

@@ -68,7 +68,7 @@ async function routes(output: Output, zone?: string): Promise<ExitCode | void> {
 
 async function history(output: Output, zone: string, service: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readZoneState } = await import('../../../planning/services/zone-state.ts');
+  const { readZoneState } = await import('../../../planning/zones/zone-state.ts');
   const { readRevisions } = await import('../../../planning/services/revisions.ts');
   const context = loadContext();
   const state = await readZoneState(context, zone);
@@ -88,7 +88,7 @@ async function history(output: Output, zone: string, service: string): Promise<v
 
 async function list(output: Output, zone: string | undefined): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readZoneState, readZoneStates } = await import('../../../planning/services/zone-state.ts');
+  const { readZoneState, readZoneStates } = await import('../../../planning/zones/zone-state.ts');
   const context = loadContext();
   const states =
     zone === undefined

@@ -7,7 +7,7 @@ import type {
   RouterReport,
   ServiceRoute,
 } from '../../../domain/discovery/values.ts';
-import { readZoneState } from '../../../planning/services/zone-state.ts';
+import { readZoneState } from '../../../planning/zones/zone-state.ts';
 import { formatTable } from '../../../planning/text/table.ts';
 import { queryServiceDiscoveryState } from '../../../planning/zones/inspect.ts';
 import { routeWeights } from '../../../domain/discovery/layout.ts';

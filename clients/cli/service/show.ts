@@ -5,7 +5,7 @@ import { formatServiceInstanceRange, type InstanceState } from '../../../domain/
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { secretMountPath } from '../../../domain/services/spec/secrets.ts';
 import { serviceUrls } from '../../../domain/services/state/urls.ts';
-import { requireService, readZoneState } from '../../../planning/services/zone-state.ts';
+import { requireService, readZoneState } from '../../../planning/zones/zone-state.ts';
 import { formatTable } from '../../../planning/text/table.ts';
 import { queryServiceInstances } from '../../../planning/zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';

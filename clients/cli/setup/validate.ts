@@ -1,7 +1,8 @@
 /** `zonewright validate`: checks files without a context, credentials or network. */
 import { Option } from 'commander';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { commandAction, formatTable, type Output } from '../../terminal/output.ts';
+import { formatTable } from '../../../planning/text/table.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import { FILE_KINDS, type FileKind } from '../../validate/file-kinds.ts';
 import type { ValidatedFile } from '../../validate/validate.ts';
 import type { CliCommand } from '../shared/command.ts';

@@ -205,7 +205,7 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   },
   service: async ({ zone }) => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { readZoneState } = await import('../../../planning/services/zone-state.ts');
+    const { readZoneState } = await import('../../../planning/zones/zone-state.ts');
     return Object.keys((await readZoneState(loadContext(), zone)).recorded);
   },
   secret: async () => {

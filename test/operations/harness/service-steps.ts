@@ -1,5 +1,5 @@
 /** Steps that apply, roll and remove a service. */
-import { readZoneState } from '../../../planning/services/zone-state.ts';
+import { readZoneState } from '../../../planning/zones/zone-state.ts';
 import { uploadServicesSpec } from '../../../planning/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
 import { planApply } from '../../../domain/services/plan/apply.ts';

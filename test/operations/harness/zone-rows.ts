@@ -2,7 +2,7 @@
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../planning/etcd/backups.ts';
 import { queryObjectRestorePlan } from '../../../planning/operations/restore-objects.ts';
-import { readZoneStateForManifest } from '../../../planning/services/zone-state.ts';
+import { readZoneStateForManifest } from '../../../planning/zones/zone-state.ts';
 import { listRecordSets } from '../../../planning/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../planning/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';

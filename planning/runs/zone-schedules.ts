@@ -13,7 +13,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { readZoneBackupRetention } from '../etcd/backups.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { autoReplaceRulesText } from './watch.ts';
+import { autoReplaceRulesText } from '../zones/watch.ts';
 
 /** Lists the ids of a zone's schedules, or returns `undefined` if Temporal does not respond. */
 export const tryListScheduleIds = (

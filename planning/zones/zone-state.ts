@@ -9,8 +9,8 @@ import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/s
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { listZoneManifests, listManifestsToFindZone } from '../zones/manifests.ts';
-import { assertBordersSupportOperation, findMachineReleaseVersions } from '../zones/releases.ts';
+import { listZoneManifests, listManifestsToFindZone } from './manifests.ts';
+import { assertBordersSupportOperation, findMachineReleaseVersions } from './releases.ts';
 
 /**
  * Reads the state of one active zone, including its recorded services.
