@@ -108,7 +108,7 @@ function typeOf(schema: Schema, options: PrintOptions): string {
   const choices = 'const' in schema ? [schema.const] : schema.enum;
   if (choices !== undefined && choices.length <= LONGEST_UNION) return choicesType(choices, options);
   if (NUMBERS_AS_TEXT.has(schema.pattern)) return NUMBERS_AS_TEXT.get(schema.pattern) ?? '';
-  if (schema.anyOf !== undefined) return [...new Set(each(schema.anyOf))].join(' | ');
+  if (schema.anyOf !== undefined) return [...new Set(each(alternativesOf(schema)))].join(' | ');
   if (schema.allOf !== undefined) return each(schema.allOf).join(' & ');
   if (typeof type === 'object') return each(type.map((one) => ({ ...schema, type: one }))).join(' | ');
   if (type === 'object') return objectTypeOf(schema, options);
@@ -126,6 +126,11 @@ function choicesType(choices: readonly unknown[], { widenChoices }: PrintOptions
   );
   return [...literals, ...new Set(widened)].join(' | ');
 }
+
+/** Flattens nested unions, so that each type is printed once. */
+const alternativesOf = (schema: Schema): Schema[] =>
+  schema.anyOf?.flatMap(alternativesOf) ??
+  (typeof schema.type === 'object' ? schema.type.map((type) => ({ ...schema, type })) : [schema]);
 
 function objectTypeOf(
   { properties = {}, required = [], additionalProperties }: Schema,

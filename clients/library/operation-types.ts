@@ -694,7 +694,7 @@ export type ServicesFile = Readonly<
       /** Run only on the worker nodes of this group ("workers[].groups" in the zone file). Default: all. */
       readonly scheduling_group?: string | number | boolean | undefined;
       /** The number of service instances, or "all" for one per worker node of the scheduling group. Default: all. */
-      readonly num_instances?: (('all' | (string & {})) | number) | `${number}` | undefined;
+      readonly num_instances?: ('all' | (string & {})) | number | `${number}` | undefined;
       /** Never run two instances of the service on one worker node. num_instances then cannot exceed the number of worker nodes. Default: false. */
       readonly one_per_node?: boolean | ('true' | 'false') | undefined;
       /** TLS certificates from the zone's services CA, for mutual TLS between services. Keys are generated on each node, and certificates are renewed automatically. Default: none. */
@@ -720,19 +720,17 @@ export type ServicesFile = Readonly<
       /** Secrets to mount as files in /run/secrets. Each entry is a name, or a map with "name". Default: none. */
       readonly secrets?:
         | readonly (
-            | (
-                | string
-                | {
-                    /** The name given to "zonewright secret set". Containers read the file /run/secrets/<name>. */
-                    readonly name: string | number | boolean;
-                    /** An additional absolute path at which to mount the file. Default: none. */
-                    readonly path?: string | undefined;
-                    /** Octal permissions of the file, in quotes. Its owner is the user that the container runs as. Default: "0400". */
-                    readonly mode?: string | number | undefined;
-                    /** Pins the secret to a version from "zonewright secret list". Default: the latest version when the deployment is planned. */
-                    readonly version?: string | number | undefined;
-                  }
-              )
+            | string
+            | {
+                /** The name given to "zonewright secret set". Containers read the file /run/secrets/<name>. */
+                readonly name: string | number | boolean;
+                /** An additional absolute path at which to mount the file. Default: none. */
+                readonly path?: string | undefined;
+                /** Octal permissions of the file, in quotes. Its owner is the user that the container runs as. Default: "0400". */
+                readonly mode?: string | number | undefined;
+                /** Pins the secret to a version from "zonewright secret list". Default: the latest version when the deployment is planned. */
+                readonly version?: string | number | undefined;
+              }
             | number
             | boolean
           )[]
@@ -815,23 +813,20 @@ export type ServicesFile = Readonly<
             readonly host_port?: number | `${number}` | undefined;
             /** Options of "docker run", as a line or a list. Those with a counterpart in Kubernetes are translated, and the others are refused. Default: none. */
             readonly docker_options?:
-              (string | readonly (string | number | boolean)[]) | number | boolean | null | undefined;
+              string | readonly (string | number | boolean)[] | number | boolean | null | undefined;
             /** Arguments for the image's entry point: a list, or one line that is split by the quoting rules of sh. Nothing is expanded. Default: the image's own. */
             readonly args?:
-              (readonly (string | number | boolean)[] | string) | number | boolean | null | undefined;
+              readonly (string | number | boolean)[] | string | number | boolean | null | undefined;
             /** Environment variables, passed literally. Plans, workflow histories and pods show them, so use "secrets" for secret values. The prefix ZONEWRIGHT_ is reserved. Default: none. */
             readonly environment?:
-              | Readonly<Record<string, (string | number) | `${number}` | number | boolean>>
-              | null
-              | false
-              | undefined;
+              Readonly<Record<string, string | number | `${number}` | boolean>> | null | false | undefined;
             /** CPU and memory to reserve for the container. Default: none. */
             readonly resources?:
               | {
                   /** The CPU request, in cores or as a Kubernetes quantity: 0.5 or "500m". It is not a limit. Default: no request. */
-                  readonly cpu?: (number | string) | `${number}` | undefined;
+                  readonly cpu?: number | string | `${number}` | undefined;
                   /** The memory request and limit, as a Kubernetes quantity such as "256Mi". A plain number is bytes. Default: no request or limit. */
-                  readonly memory?: (string | number) | `${number}` | undefined;
+                  readonly memory?: string | number | `${number}` | undefined;
                 }
               | null
               | false
@@ -864,21 +859,21 @@ export type ServicesFile = Readonly<
       /** The maximum number of seconds to wait for connections to a deregistered service instance to close before that instance is stopped. Default: 60. */
       readonly drain_seconds?: number | `${number}` | undefined;
       /** The disruption budget: how many instances must keep serving during evictions. A number, or a percentage that is rounded up. Default: num_instances. */
-      readonly min_available?: (number | string) | `${number}` | undefined;
+      readonly min_available?: number | string | `${number}` | undefined;
       /** How a roll (rolling update) replaces service instances. Default: all new instances start before any old one stops. */
       readonly strategy?:
         | {
             /** How many new service instances start at a time: a number, or a percentage that is rounded up. Default: 25%, but at least 10. */
-            readonly batch?: (number | string) | `${number}` | undefined;
+            readonly batch?: number | string | `${number}` | undefined;
             /** How many service instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%. */
-            readonly surge?: (number | string) | `${number}` | undefined;
+            readonly surge?: number | string | `${number}` | undefined;
             /** How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0. */
-            readonly max_unavailable?: (number | string) | `${number}` | undefined;
+            readonly max_unavailable?: number | string | `${number}` | undefined;
             /** Start a few new service instances first, and let them serve alongside the old ones. Default: no canary. */
             readonly canary?:
               | {
                   /** The number of canary instances, or a percentage that is rounded up. Default: 1. */
-                  readonly instances?: (number | string) | `${number}` | undefined;
+                  readonly instances?: number | string | `${number}` | undefined;
                   /** The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same. */
                   readonly traffic_percent?: readonly (number | `${number}`)[] | undefined;
                   /** Seconds that the canary serves before the roll continues. Default: until a user approves. */
@@ -915,7 +910,7 @@ export type ServicesFile = Readonly<
             /** Seconds that the new service instances must stay healthy with all traffic, before the roll is committed. Default: 10. */
             readonly soak_seconds?: number | `${number}` | undefined;
             /** A roll fails if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the check. Default: 2. */
-            readonly error_threshold?: (number | ('off' | (string & {}))) | `${number}` | undefined;
+            readonly error_threshold?: number | ('off' | (string & {})) | `${number}` | undefined;
             /** Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true. */
             readonly keep_old_instances?: boolean | ('true' | 'false') | undefined;
             /** What a failed roll does: "ask" waits for a user to decide, and "roll-back" rolls back at once. Default: ask. */
