@@ -23,6 +23,9 @@ export async function readEffectiveRouting(
     connectKubernetesClients(kubernetes, Context.current().cancellationSignal),
     service,
   );
-  const isAlive = pods.some(({ number, isUp }) => isUp && !unwanted.includes(number));
+  // A roll without surge deregisters the last instance on purpose.
+  const isAlive =
+    pods.some(({ isWithdrawn }) => !isWithdrawn) &&
+    pods.some(({ number, isUp }) => isUp && !unwanted.includes(number));
   return isAlive ? routing : { ...routing, hosts: new Map(), frozenSince: undefined };
 }
