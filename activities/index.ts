@@ -83,6 +83,7 @@ import { servicesRecordQueries } from './service/record-queries.ts';
 import { sweepQueries } from './zone/sweep-queries.ts';
 import type { ActivitySettings } from './settings.ts';
 import type { createZoneMutations, createZoneQueries, ZoneHandlers } from './zone.ts';
+import { bundleMutations } from './pki/bundle-mutations.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -177,6 +178,7 @@ export const createPkiActivities = (
   return {
     ...createActivitiesForResourceKinds(createPkiHandlers(clients, settings), { ...settings, permits }),
     ...guardMutationsWithZoneLock(backupKeyMutations(clients, settings), permits),
+    ...guardMutationsWithZoneLock(bundleMutations(clients, settings), permits),
     ...asReadOnlyActivities(borderAdminQueries(clients, settings)),
     ...guardMutationsWithZoneLock(rotationMutations(clients, settings), permits),
     ...asReadOnlyActivities(keyQueries(clients, settings)),
@@ -200,6 +202,7 @@ export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof createZoneMutations> &
   ReturnType<typeof etcdReconcileMutations> &
   ReturnType<typeof backupKeyMutations> &
+  ReturnType<typeof bundleMutations> &
   ReturnType<typeof replicaMutations> &
   ReturnType<typeof rotationMutations> &
   ReturnType<typeof cleanUpMutations> &

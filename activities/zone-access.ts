@@ -10,6 +10,8 @@ export interface ZoneConnectionSettings {
   /** The discovery etcd, accessed as root. It stores service definitions and registrations. */
   readonly discovery: EtcdAccess;
   readonly backups: BackupAccess;
+  /** Returns a text that a `pki` worker has encrypted for this border, or `undefined` if there is none. */
+  readonly readDelivered?: ((id: string) => Promise<string | undefined>) | undefined;
   /**
    * Returns the Kubernetes Secrets of one set of initial resources as JSON, or `undefined` until they are delivered.
    */

@@ -55,12 +55,16 @@ import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withRetryOnServiceChanges } from './service/watch-changes.ts';
 import type { ZoneConnectionSettings } from './zone-access.ts';
 import { serviceTrafficHandler } from './service/traffic.ts';
+import { serviceObjectsMutations } from './service/manifests/objects-mutations.ts';
+import { manifestDryRunQueries } from './service/manifests/dry-run-queries.ts';
+import { serviceObjectsHandler } from './service/manifests/objects-handler.ts';
+import type { ManifestsAccess } from './service/manifests/bundles.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
 
 export const createZoneHandlers = (
-  { kubernetes, etcd, discovery }: ZoneConnectionSettings,
+  { kubernetes, etcd, discovery, readDelivered }: ZoneConnectionSettings,
   settings: Pick<HandlerSettings, 'pollMs'>,
 ): ZoneHandlers => {
   const clusters = etcdAccessLookup({ kubernetes: etcd, discovery });
@@ -74,7 +78,7 @@ export const createZoneHandlers = (
     'node-out-of-service': nodeOutOfServiceHandler(kubernetes, settings),
     'etcd-member': etcdMemberHandler(clusters),
     'etcd-voter': etcdVoterHandler(clusters, settings),
-    ...createServiceHandlers({ kubernetes, discovery }, settings),
+    ...createServiceHandlers({ kubernetes, discovery, readDelivered }, settings),
   };
 };
 
@@ -85,7 +89,9 @@ export const createZoneActivities = (
 ) => {
   const handlers = createZoneHandlers(access, settings);
   const all = {
-    ...createActivitiesForResourceKinds(handlers, settings),
+    ...withAdminAccess(access, (given) =>
+      createActivitiesForResourceKinds(createZoneHandlers(given, settings), settings),
+    ),
     ...guardMutationsWithZoneLock(
       { ...withAdminAccess(access, createZoneMutations), ...etcdReconcileMutations(handlers, settings) },
       settings.permits,
@@ -112,6 +118,7 @@ export const createZoneMutations = ({
   discovery,
   backups,
   resourceSecrets,
+  readDelivered,
 }: ZoneConnectionSettings) => ({
   ...backupMutations(etcd, backups, kubernetes),
   ...bootstrapMutations(kubernetes),
@@ -128,6 +135,7 @@ export const createZoneMutations = ({
   ...routerMutations(discovery),
   ...secretMutations(kubernetes, etcd),
   ...serviceMutations({ kubernetes, discovery }),
+  ...serviceObjectsMutations({ kubernetes, readDelivered }),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });
 
@@ -137,6 +145,7 @@ export function createZoneQueries({
   etcd,
   discovery,
   gateSecret,
+  readDelivered,
 }: Omit<ZoneConnectionSettings, 'backups'> & MetricGateAccess) {
   const healthChecks = {
     ...discoveryQueries(discovery),
@@ -150,6 +159,7 @@ export function createZoneQueries({
     ...clusterResourceQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
     ...kubernetesObjectQueries(kubernetes),
+    ...manifestDryRunQueries({ kubernetes, readDelivered }),
     ...nodeQueries(kubernetes),
     ...removedApiQueries(kubernetes),
     ...userObjectQueries(kubernetes),
@@ -159,9 +169,13 @@ export function createZoneQueries({
 }
 
 /** Creates the handlers for the resources that make up a service. */
-export const createServiceHandlers = (access: ServicesAccess, settings: Pick<HandlerSettings, 'pollMs'>) => ({
+export const createServiceHandlers = (
+  access: ServicesAccess & ManifestsAccess,
+  settings: Pick<HandlerSettings, 'pollMs'>,
+) => ({
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),
+  'service-objects': serviceObjectsHandler(access),
   'service-traffic': serviceTrafficHandler(access),
   'service-definition': serviceDefinitionHandler(access),
   'service-generation': withRetryOnServiceChanges(access, serviceGenerationHandler(access, settings)),

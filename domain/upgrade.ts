@@ -38,6 +38,8 @@ export interface UpgradePlan {
   readonly soakMs: number;
   /** Set if the old zone's Kubernetes objects are restored into the new one. */
   readonly carryObjects?: true;
+  /** Set if that happens before the services start, because pods from manifests may need those objects. */
+  readonly objectsFirst?: true;
   /** Identifies the plan for approval. */
   readonly hash: string;
 }
@@ -82,6 +84,9 @@ export function planUpgrade(
     names: namesToMove(manifest, names, sets),
     soakMs,
     ...(carryObjects ? { carryObjects } : {}),
+    ...(carryObjects && Object.values(services).some(({ from }) => from)
+      ? { objectsFirst: carryObjects }
+      : {}),
   };
   return { ...plan, hash: hashPlan({ upgrade: plan }) };
 }

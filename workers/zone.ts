@@ -23,7 +23,7 @@ import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts
 import { BACKUP_KEY_SEALED_FOR } from '../domain/backups/recovery-set.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { RESOURCE_SECRETS_ID } from '../domain/zone/kubernetes/resource-secrets.ts';
-import { backupKeyReader } from './backup-keys.ts';
+import { backupKeyReader, deliveryReader } from './backup-keys.ts';
 import { MetricGateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
 import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
@@ -73,6 +73,7 @@ const access = {
   },
   backups: { s3, scratch, apiServer },
   gateSecret: (name: string) => gateSecrets.read(name),
+  readDelivered: deliveryReader(() => openMachineStore(config), pair(BACKUP_KEY_SEALED_FOR).keyFile),
   resourceSecrets: (digest: string) => resourceSecrets.read(digest),
 };
 const settings = {

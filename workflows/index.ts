@@ -34,6 +34,7 @@ export {
   inspectZoneHealth as LookAtHealth,
   inspectZoneForWipe as LookAtLostZone,
   inspectNode as LookAtNode,
+  inspectPodTemplates as LookAtPodTemplates,
   inspectService as LookAtService,
   inspectZone as LookAtZone,
 } from './zone/inspect.ts';

@@ -32,6 +32,7 @@ import { MAX_LARGE_OBJECT_BYTES, putObject, readObject } from '../cloud/store/ob
 import { kmsEncryptedTextSchema } from '../cloud/store/sealing.ts';
 import { caObjectNames, encryptionContextOf, sealedKeySchema } from '../pki/authority-store.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { bundleKey } from '../../domain/services/spec/deployment.ts';
 
 /** The number of missing documents that are named in a workflow history. The set itself names all of them. */
 const MAX_NAMED = 10;
@@ -88,16 +89,16 @@ export async function collectRecoverySet(
     store.list(`${OAUTH2_REGISTRATIONS_PREFIX}${zone}/`),
   ]);
   copier.add({ key: manifestKey(zone), text: JSON.stringify(manifest) });
-  const serviceSecrets = await copyServices(copier, manifest);
+  const { secrets, bundles } = await copyServices(copier, manifest);
   await copier.copyAll([
     ...authoritiesOf(manifest),
-    ...serviceSecrets,
+    ...secrets,
     ...signInSecretsOf(manifest),
     ...clients.map(({ key }) => ({ key, optional: true, kmsCiphertextsIn: ciphertextsInSealedText })),
     ...revisions.map(({ key }) => ({ key, optional: true })),
   ]);
   // These come last and one at a time, because only they are large enough to reach the size limit.
-  for (const wanted of initialResourcesOf(manifest)) await copier.copy(wanted);
+  for (const wanted of [...bundles, ...initialResourcesOf(manifest)]) await copier.copy(wanted);
   return {
     format: RECOVERY_SET_FORMAT,
     zone,
@@ -143,8 +144,11 @@ const initialResourcesOf = ({ zone, facts }: ZoneManifest): WantedDocument[] => 
   ...(facts?.resources ?? []).map(({ digest }) => ({ key: renderedResourcesKey(digest) })),
 ];
 
-/** Copies the services record, and returns the secrets that its services use. */
-async function copyServices(copier: DocumentCopier, manifest: ZoneManifest): Promise<WantedDocument[]> {
+/** Copies the services record, and returns the secrets and manifests that its services use. */
+async function copyServices(
+  copier: DocumentCopier,
+  manifest: ZoneManifest,
+): Promise<Record<'secrets' | 'bundles', WantedDocument[]>> {
   const key = servicesRecordKey(manifest.zone);
   const record = await copier.copy({ key, optional: true }, (text) =>
     parseStoredJsonText(servicesRecordSchema, text, `"${key}"`),
@@ -157,10 +161,20 @@ async function copyServices(copier: DocumentCopier, manifest: ZoneManifest): Pro
   ];
   // This adds the secrets of older generations, and the names of OAuth 2.0 clients, which are stored elsewhere.
   const mounted = services.flatMap((service) => secretsOf(service).map(({ name }) => name));
-  return [
+  const secrets = [
     ...required.map((name) => wantedSecret(name, false)),
     ...mounted.map((name) => wantedSecret(name, true)),
   ];
+  const bundles = services.flatMap(({ spec, formerBundle }) =>
+    [spec.from?.bundle ?? [], formerBundle ?? []].flat(),
+  );
+  return {
+    secrets,
+    bundles: [...new Set(bundles)].map((digest) => ({
+      key: bundleKey(digest),
+      kmsCiphertextsIn: ciphertextsInSealedText,
+    })),
+  };
 }
 
 /** Leaves room for the list of missing documents. */

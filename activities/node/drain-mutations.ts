@@ -1,7 +1,7 @@
 import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { truncate } from '../../domain/text/truncate.ts';
-import { INSTANCE_NUMBER_LABEL } from '../../domain/discovery/values.ts';
+import { INSTANCE_NUMBER_LABEL, SERVING_PORT_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import {
@@ -52,6 +52,7 @@ import type { ServicesAccess } from '../service/access.ts';
 import { checkDrainProgress } from '../service/draining.ts';
 import type { ServiceRouting } from '../service/routing.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
+import { mayBeInServices } from '../service/kubernetes-services.ts';
 
 export interface DrainInput extends PlannedNodeIdentity, EvictionOptions {
   /** UID of the Node object when the operation first read it. */
@@ -281,7 +282,10 @@ async function drainStatus(
     routing.definition.drainSeconds,
   );
   if (note !== known) await annotatePod(cluster, podNameOf(pod), { [UNROUTED_ANNOTATION]: note ?? null });
-  if (because === undefined) return undefined;
+  if (because === undefined)
+    return SERVING_PORT_ANNOTATION in annotations && mayBeInServices(pod.status ?? {})
+      ? blockedByRouters(pod, 'Kubernetes Services may still send it requests')
+      : undefined;
   return until === undefined ? blockedByRouters(pod, because) : { until };
 }
 

@@ -24,6 +24,7 @@ import { openKeyset, sealedKeySchema } from './authority-store.ts';
 import { machineStoreKeys } from './machine-document.ts';
 import { encryptForMachine } from './seal-for-machine.ts';
 import { encryptionConfigurationFor } from './secrets-encryption.ts';
+import { MAX_BUNDLE_BYTES } from '../../domain/services/spec/deployment.ts';
 
 type Store = Pick<WorkerAwsClients, 's3' | 'kms'>;
 
@@ -74,7 +75,7 @@ export const backupKeyMutations = (clients: Store, { bucket }: StoreSettings) =>
 });
 
 /** Encrypts a text with the public key of each border's Temporal worker, and writes it to that border's folder. */
-async function deliverToBorders(
+export async function deliverToBorders(
   { s3 }: Store,
   bucket: string,
   zone: string,
@@ -99,7 +100,7 @@ async function deliverToBorders(
     // The border is being removed.
     if (request === undefined) continue;
     const location = { bucket, key: keys.secrets(id) };
-    const previous = await readObject(s3, location, signal);
+    const previous = await readObject(s3, location, signal, 8 * MAX_BUNDLE_BYTES);
     const sealed = JSON.stringify(encryptForMachine(request.text, id, text));
     await putObject(s3, location, sealed, undefined, { signal, metadata: FORMAT_METADATA });
     if (previous !== undefined && previous.versionId !== 'null')

@@ -1,7 +1,6 @@
 import type { V1Service } from '@kubernetes/client-node';
-import type { RoutingDefinition } from '../../domain/discovery/values.ts';
+import { type RoutingDefinition, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
 import {
   borderVersionDependentAttributes,
@@ -10,7 +9,7 @@ import {
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
-import { listInstancePods, type InstancePod } from './instance-pods.ts';
+import { listInstancePods, type InstancePod, namespaceOf } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { routersWithoutSplits } from './routing.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
@@ -19,7 +18,7 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 export interface ServiceDescription {
   readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
   readonly definition?: RoutingDefinition;
-  /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets. */
+  /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets, but are not from its manifests. */
   readonly autoscalers: readonly string[];
   readonly frozenSince?: string;
   /** Set if a Kubernetes Service selects the pods, so that some of their traffic does not pass the routers. */
@@ -36,12 +35,13 @@ export async function describeService(
   listed?: readonly InstancePod[],
 ): Promise<ServiceDescription> {
   const api = connectKubernetesClients(access.kubernetes, signal);
+  const namespace = await namespaceOf(api, service);
   const [sets, pods, routing, scalers, { items: selectors }] = await Promise.all([
     listStatefulSets(api, service),
     listed ?? listInstancePods(api, service),
     readEffectiveRouting(access, service),
-    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: SERVICES_NAMESPACE }),
-    api.core.listNamespacedService({ namespace: SERVICES_NAMESPACE }),
+    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace, labelSelector: `!${SERVICE_LABEL}` }),
+    api.core.listNamespacedService({ namespace }),
   ]);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;

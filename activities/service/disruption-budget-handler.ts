@@ -67,13 +67,7 @@ export function disruptionBudgetHandler({
       const found = await readBudget(cluster, plan.service);
       const before = found?.metadata?.annotations?.[BEFORE];
       if (!found) return;
-      if (before === undefined)
-        await undefinedIf404(
-          cluster.policy.deleteNamespacedPodDisruptionBudget({
-            name: plan.service,
-            namespace: SERVICES_NAMESPACE,
-          }),
-        );
+      if (before === undefined) await deleteDisruptionBudget(cluster, plan.service);
       else
         await patchDisruptionBudget(cluster, plan.service, Number(before), {
           [OPERATION_ANNOTATION]: null,
@@ -108,3 +102,12 @@ export const finalizeDisruptionBudget = (
   minAvailable: number,
 ): Promise<void> =>
   patchDisruptionBudget(cluster, service, minAvailable, { [OPERATION_ANNOTATION]: null, [BEFORE]: null });
+
+/** Leaves a budget with the service's name alone if it is the user's own. */
+export async function deleteDisruptionBudget(cluster: KubernetesClients, name: string): Promise<void> {
+  const found = await readBudget(cluster, name);
+  if (found && isOurs(found))
+    await undefinedIf404(
+      cluster.policy.deleteNamespacedPodDisruptionBudget({ name, namespace: SERVICES_NAMESPACE }),
+    );
+}

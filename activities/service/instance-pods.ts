@@ -3,7 +3,7 @@
  * conversion of each pod takes longer than the request when a service has hundreds of instances.
  */
 import { addAbortSignal } from 'node:stream';
-import { ApiException, PatchStrategy, type V1Pod } from '@kubernetes/client-node';
+import { ApiException, PatchStrategy, type V1Pod, type V1Service } from '@kubernetes/client-node';
 import pMap from 'p-map';
 import type { Dispatcher } from 'undici';
 import {
@@ -17,6 +17,7 @@ import { apiServerConnectionPool, type KubernetesAccess } from '../cloud/kuberne
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { UNROUTED_ANNOTATION, type PodName } from '../cloud/kubernetes/pods.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
+import { markedNamespace, namespaceMarkerRef } from '../../domain/services/kubernetes/namespace-marker.ts';
 
 /** The pod of one service instance. */
 export interface InstancePod extends PodName {
@@ -48,9 +49,28 @@ export interface PodSelection {
   readonly generation?: number | undefined;
 }
 
-const PODS = `/api/v1/namespaces/${SERVICES_NAMESPACE}/pods`;
+const podsIn = (namespace: string): string => `/api/v1/namespaces/${namespace}/pods`;
 /** How many pods are patched at a time: enough to keep the API server busy, and few enough that it rejects none. */
 const CONCURRENT_PATCHES = 64;
+
+/** Remembered by signal, and so for one attempt of an activity. */
+const namespaces = new WeakMap<AbortSignal, Map<string, string>>();
+
+/** Looks up the namespace of a service's pods. */
+export async function namespaceOf(connection: ApiServerConnection, service: string): Promise<string> {
+  const known = namespaces.get(connection.signal) ?? new Map<string, string>();
+  namespaces.set(connection.signal, known);
+  const read = async (): Promise<string> => {
+    const { name, namespace } = namespaceMarkerRef(service);
+    const body = await undefinedIf404(
+      send(connection, { method: 'GET', path: `/api/v1/namespaces/${namespace}/services/${name}` }),
+    );
+    return markedNamespace((await body?.json()) as V1Service | undefined);
+  };
+  const namespace = known.get(service) ?? (await read());
+  known.set(service, namespace);
+  return namespace;
+}
 
 /** Lists the pods of a service, or of one generation, sorted by instance number. */
 export async function listInstancePods(
@@ -58,42 +78,42 @@ export async function listInstancePods(
   service: string,
   generation?: number,
 ): Promise<readonly InstancePod[]> {
-  const { items } = await listPods(connection, pathOf({ service, generation }));
+  const { items } = await listPods(connection, await pathOf(connection, { service, generation }));
   return sorted(items.map(podOf));
 }
 
 /** Returns the resource version from which a watch on pods delivers only later changes. */
 export async function currentPodsResourceVersion(connection: ApiServerConnection): Promise<string> {
-  return (await listPods(connection, `${PODS}?limit=1`)).metadata.resourceVersion;
+  return (await listPods(connection, `${podsIn(SERVICES_NAMESPACE)}?limit=1`)).metadata.resourceVersion;
 }
 
 /** Keeps a list of pods current with a watch, until the connection's signal is aborted. */
 export class InstancePodWatch {
   readonly #connection: ApiServerConnection;
-  readonly #path: string;
+  readonly #selection: PodSelection;
   readonly #onChange: () => void;
   /** By uid. Undefined while there is no watch. */
   #pods: Map<string, InstancePod> | undefined;
 
   constructor(connection: ApiServerConnection, selection: PodSelection, onChange: () => void) {
     this.#connection = connection;
-    this.#path = pathOf(selection);
+    this.#selection = selection;
     this.#onChange = onChange;
   }
 
   /** Returns the pods, sorted by instance number. Lists them on the first call, and whenever the watch has ended. */
   async read(): Promise<readonly InstancePod[]> {
     if (this.#pods !== undefined) return sorted([...this.#pods.values()]);
-    const { items, metadata } = await listPods(this.#connection, this.#path);
+    const path = await pathOf(this.#connection, this.#selection);
+    const { items, metadata } = await listPods(this.#connection, path);
     const pods = items.map(podOf);
     this.#pods = new Map(pods.map((pod) => [pod.uid, pod]));
-    void this.#follow(this.#pods, metadata.resourceVersion);
+    void this.#follow(this.#pods, `${path}&watch=1&resourceVersion=${metadata.resourceVersion}`);
     return sorted(pods);
   }
 
-  async #follow(pods: Map<string, InstancePod>, resourceVersion: string): Promise<void> {
+  async #follow(pods: Map<string, InstancePod>, path: string): Promise<void> {
     try {
-      const path = `${this.#path}&watch=1&resourceVersion=${resourceVersion}`;
       const { access, signal } = this.#connection;
       // Abort the response, not the request. If an HTTP/2 request is aborted before it has left, undici throws an
       // uncaught error when the connection closes.
@@ -130,12 +150,12 @@ export async function setPodsDeregistered(
   operation: string | null,
 ): Promise<void> {
   const annotations = { [DEREGISTERED_ANNOTATION]: operation, [UNROUTED_ANNOTATION]: null };
-  const patch = async ({ name, uid }: PodName): Promise<void> => {
-    await assertMayMutate(`PATCH ${PODS}/${name}`);
+  const patch = async ({ namespace, name, uid }: PodName): Promise<void> => {
+    await assertMayMutate(`PATCH ${podsIn(namespace)}/${name}`);
     const response = await undefinedIf404(
       send(connection, {
         method: 'PATCH',
-        path: `${PODS}/${name}?fieldManager=zonewright`,
+        path: `${podsIn(namespace)}/${name}?fieldManager=zonewright`,
         headers: { 'content-type': PatchStrategy.MergePatch },
         // The uid keeps the patch from applying to a newer pod with the same name.
         body: JSON.stringify({ metadata: { uid, annotations } }),
@@ -146,9 +166,12 @@ export async function setPodsDeregistered(
   await pMap(pods, patch, { concurrency: CONCURRENT_PATCHES });
 }
 
-function pathOf({ service, generation }: PodSelection): string {
+async function pathOf(
+  connection: ApiServerConnection,
+  { service, generation }: PodSelection,
+): Promise<string> {
   const ofGeneration = generation === undefined ? '' : `,${GENERATION_LABEL}=${generation}`;
-  return `${PODS}?labelSelector=${encodeURIComponent(`${SERVICE_LABEL}=${service}${ofGeneration}`)}`;
+  return `${podsIn(await namespaceOf(connection, service))}?labelSelector=${encodeURIComponent(`${SERVICE_LABEL}=${service}${ofGeneration}`)}`;
 }
 
 interface PodList {
@@ -176,6 +199,7 @@ const sorted = (pods: readonly InstancePod[]): InstancePod[] => pods.toSorted((a
 
 function podOf({ metadata, spec, status }: V1Pod): InstancePod {
   const labels = metadata?.labels ?? {};
+  // An init container that keeps failing may be waiting for something, so its restarts do not count.
   const statuses = status?.containerStatuses ?? [];
   const isUp =
     status?.conditions?.some((one) => one.type === 'ContainersReady' && one.status === 'True') === true;
@@ -191,7 +215,9 @@ function podOf({ metadata, spec, status }: V1Pod): InstancePod {
     isLeaving: metadata?.deletionTimestamp !== undefined,
     isWithdrawn: metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
     isUp,
-    lacksImage: statuses.some(({ state }) => IMAGE_PULL_FAILURES.includes(state?.waiting?.reason ?? '')),
+    lacksImage: [...statuses, ...(status?.initContainerStatuses ?? [])].some(({ state }) =>
+      IMAGE_PULL_FAILURES.includes(state?.waiting?.reason ?? ''),
+    ),
     restarts: Math.max(0, ...statuses.map(({ restartCount }) => restartCount)),
     status: status ?? {},
   };

@@ -1,6 +1,5 @@
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
@@ -58,13 +57,11 @@ async function requireRunning(
   const missing = wanted.size - here.filter(({ isUp }) => isUp).length;
   if (missing === 0) return here;
   const [first] = here.filter(({ isUp }) => !isUp);
-  const why = first && (withEvents ? await whyDown(cluster, first) : whyPodIsNotReady(first.status, []));
+  const why =
+    first && (withEvents ? await whyPodIsDown(cluster.core, first) : whyPodIsNotReady(first.status, []));
   const because = first ? `${service}@${first.number}: ${why}` : 'not created yet';
   throw new NotYet(`waiting for ${missing} of ${wanted.size} instances to run: ${because}`, DELAY_MS);
 }
-
-const whyDown = ({ core }: KubernetesClients, { uid, status }: InstancePod): Promise<string> =>
-  whyPodIsDown(core, { namespace: SERVICES_NAMESPACE, uid, status });
 
 async function failIfUnrecoverable(
   cluster: KubernetesClients,
@@ -77,7 +74,7 @@ async function failIfUnrecoverable(
   const unrecoverable = unpullable ?? crashing;
   if (unrecoverable === undefined) return;
   const { number, node } = unrecoverable;
-  const because = await whyDown(cluster, unrecoverable);
+  const because = await whyPodIsDown(cluster.core, unrecoverable);
   throw new ZonewrightError('GateFailed', `${service}@${number} cannot run: ${because}`, {
     details: { instance: number, node },
   });

@@ -1,3 +1,4 @@
+import pMap from 'p-map';
 import { DEFINITIONS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import { scrapeTargets, type PrometheusTargetGroup } from '../../domain/services/state/metrics-targets.ts';
@@ -5,6 +6,7 @@ import { readEtcdKeysWithPrefix, withDiscoveryEtcd } from '../cloud/etcd/discove
 import type { ServicesAccess } from './access.ts';
 import { parseServiceDefinitions } from './definitions.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 
 /** Lists the current scrape targets for the zone's Prometheus, based on each service's `monitoring_endpoints`. */
 export async function listScrapeTargets(
@@ -22,13 +24,18 @@ export async function listScrapeTargets(
     ([service, { metrics }]) => (metrics === undefined ? [] : [{ service, metrics }]),
   );
   if (monitored.length === 0) return [];
-  const sets = await listStatefulSets(connectKubernetesClients(kubernetes, signal));
-  const recorded = monitored.map(({ service, metrics }) => {
-    const generations = sets
-      .filter((set) => set.service === service)
-      .map(({ first, replicas: count }) => ({ first, count }));
-    return [service, { spec: { monitoring_endpoints: metrics }, generations }] as const;
-  });
+  const cluster = connectKubernetesClients(kubernetes, signal);
+  const recorded = await pMap(
+    monitored,
+    async ({ service, metrics }) => {
+      const generations = (await listStatefulSets(cluster, service)).map(({ first, replicas: count }) => ({
+        first,
+        count,
+      }));
+      return [service, { spec: { monitoring_endpoints: metrics }, generations }] as const;
+    },
+    BOUNDED_CONCURRENCY,
+  );
   const { services } = readServices(routed.entries);
   return scrapeTargets({ zone, recorded: Object.fromEntries(recorded) }, Object.fromEntries(services));
 }

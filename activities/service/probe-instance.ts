@@ -17,6 +17,7 @@ export async function probeServiceInstance(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (address === '') return 'it has no address';
+  if (type === 'none') return undefined;
   const timeoutMs = timeoutSeconds * 1_000;
   try {
     if (type === 'tcp') await connects(address, port, timeoutMs);

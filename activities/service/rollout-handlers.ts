@@ -3,11 +3,7 @@ import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
-import {
-  SERVICES_NAMESPACE,
-  OPERATION_ANNOTATION,
-  statefulSetName,
-} from '../../domain/services/kubernetes/objects.ts';
+import { OPERATION_ANNOTATION, statefulSetName } from '../../domain/services/kubernetes/objects.ts';
 import { UNROUTED_ANNOTATION } from '../cloud/kubernetes/pods.ts';
 import { describeDifferences } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
@@ -15,7 +11,7 @@ import type { ServicesAccess } from './access.ts';
 import { requireRoutingNotFrozen, requireSafeToDeregister } from './guards.ts';
 import { remainingReplicas, listPodsToRemove, podsToRemove, deregisterAndDrain } from './scale-down.ts';
 import { isInRouters, outdatedRouters, type ServiceRouting } from './routing.ts';
-import { listInstancePods, setPodsDeregistered, type InstancePod } from './instance-pods.ts';
+import { listInstancePods, setPodsDeregistered, type InstancePod, namespaceOf } from './instance-pods.ts';
 import {
   patchStatefulSet,
   connectKubernetesClients,
@@ -32,6 +28,7 @@ import {
 import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
 import { deleteStrandedPods } from './dead-machines.ts';
+import { requireOthersInServices, requireOutOfServices, requireInServices } from './kubernetes-services.ts';
 
 type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
@@ -60,8 +57,11 @@ export function serviceGenerationHandler(
       body.metadata = Object.assign(body.metadata ?? {}, {
         annotations: { [OPERATION_ANNOTATION]: owner.operation },
       });
-      const { apps } = connectKubernetesClients(access.kubernetes, signal);
-      const created = await apps.createNamespacedStatefulSet({ namespace: SERVICES_NAMESPACE, body });
+      const cluster = connectKubernetesClients(access.kubernetes, signal);
+      const created = await cluster.apps.createNamespacedStatefulSet({
+        namespace: await namespaceOf(cluster, plan.service),
+        body,
+      });
       return { id: created.metadata?.uid ?? '' };
     },
 
@@ -76,7 +76,7 @@ export function serviceGenerationHandler(
       if (!set.isLeaving)
         await cluster.apps.deleteNamespacedStatefulSet({
           name,
-          namespace: SERVICES_NAMESPACE,
+          namespace: set.namespace,
           body: { propagationPolicy: 'Foreground', preconditions: { uid: set.uid } },
         });
       await deleteStrandedPods(cluster, plan);
@@ -131,18 +131,18 @@ export function serviceScaleUpHandler(
         [batchAnnotationKey(SCALED_UP_ANNOTATION, plan)]: owner.operation,
         [UNROUTED_ANNOTATION]: null,
       };
-      await patchStatefulSet(cluster, name, { annotations });
+      await patchStatefulSet(cluster, set, { annotations });
       return { id: name };
     },
 
-    async remove(ref, plan, { signal }) {
+    async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
       await deregisterAndDrain(cluster, access, plan, set, pollMs);
       const replicas = remainingReplicas(set, plan);
-      if (set.replicas > replicas) await patchStatefulSet(cluster, ref.id, { replicas });
+      if (set.replicas > replicas) await patchStatefulSet(cluster, set, { replicas });
       await deleteStrandedPods(cluster, plan);
       const pods = await listPodsToRemove(cluster, set, plan);
       if (pods.length > 0)
@@ -154,7 +154,7 @@ export function serviceScaleUpHandler(
         [batchAnnotationKey(SCALED_UP_ANNOTATION, plan)]: null,
         [UNROUTED_ANNOTATION]: null,
       };
-      await patchStatefulSet(cluster, ref.id, { annotations });
+      await patchStatefulSet(cluster, set, { annotations });
     },
 
     leftovers: 'with its parent',
@@ -187,11 +187,12 @@ export function serviceDeregistrationHandler(
         instanceNumbers(plan),
         keep,
       );
+      if (set.isFromManifests) await requireOthersInServices(cluster, plan, keep);
       const [withdrawing, returning] = annotationKeys(plan);
       const annotations = { [withdrawing]: owner.operation, [returning]: null };
       // If the whole StatefulSet is affected, also annotate the pod template, so new pods start deregistered.
       const template = remainingReplicas(set, plan) === 0 ? { withdrawn: owner.operation } : {};
-      await patchStatefulSet(cluster, name, { annotations, ...template });
+      await patchStatefulSet(cluster, set, { annotations, ...template });
       return { id: name };
     },
 
@@ -205,7 +206,7 @@ export function serviceDeregistrationHandler(
       return ref;
     },
 
-    async remove(ref, plan, { signal }) {
+    async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectKubernetesClients(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);
@@ -213,12 +214,13 @@ export function serviceDeregistrationHandler(
       const [withdrawing, returning] = annotationKeys(plan);
       const operation = set.annotations[withdrawing] ?? set.annotations[returning] ?? null;
       const annotations = { [withdrawing]: null, [returning]: operation };
-      await patchStatefulSet(cluster, ref.id, { annotations, withdrawn: null });
+      await patchStatefulSet(cluster, set, { annotations, withdrawn: null });
       const routing = await readEffectiveRouting(access, plan.service);
       const because =
         (await reregisterPods(cluster, set, plan, routing)) ?? reregistrationWaitReason(plan, routing);
       if (because !== undefined) throw new NotYet(because, pollMs);
-      await patchStatefulSet(cluster, ref.id, { annotations: { [returning]: null } });
+      if (set.isFromManifests) await requireInServices(cluster, plan, plan.announced);
+      await patchStatefulSet(cluster, set, { annotations: { [returning]: null } });
     },
 
     leftovers: 'with its parent',
@@ -293,7 +295,8 @@ export function serviceScaleDownHandler(
           'GateFailed',
           `Cannot stop ${open.map(({ number }) => `${service}@${number}`).join(', ')}: still registered`,
         );
-      await patchStatefulSet(cluster, name, {
+      if (set.isFromManifests) requireOutOfServices(pods);
+      await patchStatefulSet(cluster, set, {
         replicas: remainingReplicas(set, plan),
         annotations: { [batchAnnotationKey(SCALED_DOWN_ANNOTATION, plan)]: owner.operation },
       });
@@ -317,14 +320,14 @@ export function serviceScaleDownHandler(
     },
 
     /** Scales back up. If the whole generation had stopped, the new pods start deregistered. */
-    async remove(ref, plan, { signal }) {
+    async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectKubernetesClients(access.kubernetes, signal);
       const { service, generation, up } = plan;
       const set = await readStatefulSet(cluster, service, generation);
       if (!set) return;
       const replicas = remainingReplicas(set, plan) + plan.count;
-      if (set.replicas < replicas) await patchStatefulSet(cluster, ref.id, { replicas });
+      if (set.replicas < replicas) await patchStatefulSet(cluster, set, { replicas });
       // Until the controller has observed the new replica count, it may still delete pods that look healthy.
       const isKnown = set.replicas >= replicas && set.isObserved;
       const pods = isKnown ? await listPodsToRemove(cluster, set, plan) : [];
@@ -334,7 +337,7 @@ export function serviceScaleDownHandler(
           `waiting until ${up} of ${formatServiceInstanceRange(service, plan)} are running again (currently ${back})`,
           pollMs,
         );
-      await patchStatefulSet(cluster, ref.id, {
+      await patchStatefulSet(cluster, set, {
         annotations: { [batchAnnotationKey(SCALED_DOWN_ANNOTATION, plan)]: null },
       });
     },

@@ -12,7 +12,7 @@ import { outdatedRouters, registeredAddressMatchesPodIp, type ServiceRouting } f
 import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
-import { connectKubernetesClients } from './stateful-sets.ts';
+import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 
 const DELAY_MS = 1_000;
@@ -88,11 +88,19 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
   };
   /** Returns the wait reason while fewer than `atLeast` instances are routed, including why a pod is down. */
-  const missing = async (service: string, atLeast: number): Promise<string | undefined> => {
+  const missing = async (service: string, before: number): Promise<string | undefined> => {
     const [pods, routing] = await Promise.all([
       listInstancePods(cluster(), service),
       readEffectiveRouting(access, service),
     ]);
+    const sets = routing.hosts.size < before ? await listStatefulSets(cluster(), service) : [];
+    // An autoscaler may have removed instances since they were counted.
+    const atLeast = sets.some(({ isFromManifests }) => isFromManifests)
+      ? Math.min(
+          before,
+          sets.reduce((sum, { replicas }) => sum + replicas, 0),
+        )
+      : before;
     const late = outdatedRouters(routing);
     if (routing.hosts.size >= atLeast)
       return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;

@@ -13,6 +13,7 @@ import {
   type KubernetesClients,
   type ServiceStatefulSet,
 } from './stateful-sets.ts';
+import { requireOthersInServices, requireOutOfServices } from './kubernetes-services.ts';
 
 /** Instances to remove: a whole generation, or its highest-numbered instances. */
 export interface ScaleDownPlan extends ServiceInstanceRange {
@@ -59,17 +60,19 @@ export async function deregisterAndDrain(
   const operation = creatorOperationId(set) ?? 'removal';
   const numbers = instanceNumbers(plan);
   const routing = await readEffectiveRouting(access, service, keep === 0 ? numbers : []);
-  const requireSafe = () => {
-    if (numbers.some((number) => routing.hosts.has(number)))
-      requireSafeToDeregister(service, routing, numbers, keep);
+  const requireSafe = async (): Promise<void> => {
+    if (!numbers.some((number) => routing.hosts.has(number))) return;
+    requireSafeToDeregister(service, routing, numbers, keep);
+    if (set.isFromManifests) await requireOthersInServices(cluster, plan, keep);
   };
   // Annotate the pod template only if the whole generation is removed; the remaining pods must be able to register.
   if (remainingReplicas(set, plan) === 0 && !set.isWithdrawn) {
-    requireSafe();
-    await patchStatefulSet(cluster, set.name, { withdrawn: operation });
+    await requireSafe();
+    await patchStatefulSet(cluster, set, { withdrawn: operation });
   }
-  const registrable = (await listPodsToRemove(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
-  if (remainingReplicas(set, plan) > 0 && registrable.length > 0) requireSafe();
+  const pods = await listPodsToRemove(cluster, set, plan);
+  const registrable = pods.filter((pod) => !pod.isWithdrawn);
+  if (remainingReplicas(set, plan) > 0 && registrable.length > 0) await requireSafe();
   await setPodsDeregistered(cluster, registrable, operation);
   // Check again later, in case an instance registered while it was being deregistered.
   if (registrable.length > 0) throw new NotYet(`deregistering ${set.name}`, pollMs);
@@ -77,6 +80,7 @@ export async function deregisterAndDrain(
   const noted = set.annotations[UNROUTED_ANNOTATION];
   const { because, note } = checkDrainProgress(routing, numbers, noted, drainSeconds);
   if (note !== noted)
-    await patchStatefulSet(cluster, set.name, { annotations: { [UNROUTED_ANNOTATION]: note ?? null } });
+    await patchStatefulSet(cluster, set, { annotations: { [UNROUTED_ANNOTATION]: note ?? null } });
   if (because !== undefined) throw new NotYet(`${set.name}: ${because}`, pollMs);
+  if (set.isFromManifests) requireOutOfServices(pods);
 }

@@ -1,11 +1,11 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { SERVICES_NAMESPACE, statefulSetName } from '../../domain/services/kubernetes/objects.ts';
+import { statefulSetName } from '../../domain/services/kubernetes/objects.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { applyPlacement } from '../cloud/kubernetes/placements.ts';
 import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
-import { finalizeDisruptionBudget } from './disruption-budget-handler.ts';
+import { finalizeDisruptionBudget, deleteDisruptionBudget } from './disruption-budget-handler.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
 import { requireHealthyServiceInstances, type ServiceInstanceRange } from './instances.ts';
@@ -41,7 +41,7 @@ export const serviceMutations = (access: ServicesAccess) => {
             `Cannot start instances: StatefulSet "${statefulSetName(service, generation)}" no longer exists`,
           );
         const replicas = remainingReplicas(set, { first }) + count;
-        if (set.replicas < replicas) await patchStatefulSet(cluster(), set.name, { replicas });
+        if (set.replicas < replicas) await patchStatefulSet(cluster(), set, { replicas });
         const api = cluster();
         await deleteStrandedPods(api, instances);
         await retryCheckOnPodChanges(access, instances, (pods, isLast) =>
@@ -65,8 +65,8 @@ export const serviceMutations = (access: ServicesAccess) => {
           'GateFailed',
           `Cannot stop "${service}": ${hosts.size} instances are still routed to by HAProxy`,
         );
-      for (const { name, replicas } of await listStatefulSets(cluster(), service))
-        if (replicas > 0) await patchStatefulSet(cluster(), name, { replicas: 0 });
+      for (const set of await listStatefulSets(cluster(), service))
+        if (set.replicas > 0) await patchStatefulSet(cluster(), set, { replicas: 0 });
     }),
 
     /**
@@ -85,7 +85,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         readonly service: string;
         readonly stopped: readonly number[];
         readonly stays?: number;
-        readonly minAvailable?: number;
+        readonly minAvailable?: number | 'no budget';
       }) => {
         const api = cluster();
         for (const generation of stopped) {
@@ -97,20 +97,18 @@ export const serviceMutations = (access: ServicesAccess) => {
               `Cannot delete StatefulSet "${set.name}": ${set.isOurs ? `it has ${set.replicas} instances` : 'zonewright did not create it'}`,
             );
           await undefinedIf404(
-            api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: SERVICES_NAMESPACE }),
+            api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: set.namespace }),
           );
         }
         await changeTrafficSplit(access, service, () => undefined);
         const changed = stays === undefined ? undefined : await readStatefulSet(api, service, stays);
-        if (changed)
-          await patchStatefulSet(api, changed.name, { annotations: clearUndoAnnotations(changed) });
+        if (changed) await patchStatefulSet(api, changed, { annotations: clearUndoAnnotations(changed) });
+        if (minAvailable === 'no budget') return deleteDisruptionBudget(api, service);
         if (minAvailable !== undefined) return finalizeDisruptionBudget(api, service, minAvailable);
         await applyPlacement(api, service, undefined);
         await deleteServiceEtcdUserAndKeys(access.discovery, service);
         await openPortOnWorkerNodes(api, service, undefined);
-        await undefinedIf404(
-          api.policy.deleteNamespacedPodDisruptionBudget({ name: service, namespace: SERVICES_NAMESPACE }),
-        );
+        await deleteDisruptionBudget(api, service);
       },
     ),
   };

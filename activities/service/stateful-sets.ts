@@ -1,19 +1,23 @@
 import type { V1StatefulSet } from '@kubernetes/client-node';
-import { SERVICE_LABEL, DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
+import {
+  SERVICE_LABEL,
+  DEREGISTERED_ANNOTATION,
+  SERVING_PORT_ANNOTATION,
+} from '../../domain/discovery/values.ts';
 import {
   GENERATION_LABEL,
-  SERVICES_NAMESPACE,
   OPERATION_ANNOTATION,
   statefulSetName,
   VERSION_LABEL,
 } from '../../domain/services/kubernetes/objects.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import type { ApiServerConnection } from './instance-pods.ts';
+import { type ApiServerConnection, namespaceOf } from './instance-pods.ts';
 
 /** The StatefulSet of one generation of a service. */
 export interface ServiceStatefulSet {
   readonly name: string;
+  readonly namespace: string;
   readonly uid: string;
   readonly generation: number;
   readonly version: string;
@@ -24,6 +28,7 @@ export interface ServiceStatefulSet {
   readonly annotations: Readonly<Record<string, string>>;
   /** True if its new pods start deregistered. */
   readonly isWithdrawn: boolean;
+  readonly isFromManifests: boolean;
   readonly isLeaving: boolean;
   /** True once the controller has observed the current spec, and so has started deleting surplus pods. */
   readonly isObserved: boolean;
@@ -77,30 +82,29 @@ export async function readStatefulSet(
 ): Promise<ServiceStatefulSet | undefined> {
   const name = statefulSetName(service, generation);
   const found = await undefinedIf404(
-    cluster.apps.readNamespacedStatefulSet({ name, namespace: SERVICES_NAMESPACE }),
+    cluster.apps.readNamespacedStatefulSet({ name, namespace: await namespaceOf(cluster, service) }),
   );
   return found && setOf(found);
 }
 
-/** Lists the StatefulSets of one service, or of all services, oldest generation first. */
+/** Lists the StatefulSets of a service, oldest generation first. */
 export async function listStatefulSets(
   cluster: KubernetesClients,
-  service?: string,
-): Promise<readonly (ServiceStatefulSet & { readonly service: string })[]> {
-  const labelSelector = service === undefined ? SERVICE_LABEL : `${SERVICE_LABEL}=${service}`;
+  service: string,
+): Promise<readonly ServiceStatefulSet[]> {
+  const labelSelector = `${SERVICE_LABEL}=${service}`;
   const { items } = await cluster.apps.listNamespacedStatefulSet({
-    namespace: SERVICES_NAMESPACE,
+    namespace: await namespaceOf(cluster, service),
     labelSelector,
   });
-  return items
-    .map((item) => ({ ...setOf(item), service: item.metadata?.labels?.[SERVICE_LABEL] ?? '' }))
-    .toSorted((a, b) => a.first - b.first);
+  return items.map(setOf).toSorted((a, b) => a.first - b.first);
 }
 
 function setOf({ metadata, spec, status }: V1StatefulSet): ServiceStatefulSet {
   const { labels = {}, annotations = {} } = metadata ?? {};
   return {
     name: metadata?.name ?? '',
+    namespace: metadata?.namespace ?? '',
     uid: metadata?.uid ?? '',
     generation: Number(labels[GENERATION_LABEL] ?? 0),
     version: labels[VERSION_LABEL] ?? '',
@@ -109,6 +113,7 @@ function setOf({ metadata, spec, status }: V1StatefulSet): ServiceStatefulSet {
     isOurs: labels['app.kubernetes.io/managed-by'] === 'zonewright',
     annotations,
     isWithdrawn: spec?.template.metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
+    isFromManifests: spec?.template.metadata?.annotations?.[SERVING_PORT_ANNOTATION] !== undefined,
     isLeaving: metadata?.deletionTimestamp !== undefined,
     isObserved: (status?.observedGeneration ?? 0) >= (metadata?.generation ?? 0),
   };
@@ -120,7 +125,7 @@ export const creatorOperationId = ({ annotations }: ServiceStatefulSet): string 
 /** Updates a StatefulSet's replica count, annotations and pod template in one atomic patch. */
 export async function patchStatefulSet(
   { apps }: KubernetesClients,
-  name: string,
+  { name, namespace }: ServiceStatefulSet,
   { replicas, annotations, withdrawn }: StatefulSetPatch,
 ): Promise<void> {
   const body = {
@@ -134,7 +139,7 @@ export async function patchStatefulSet(
   };
   await apps.patchNamespacedStatefulSet({
     name,
-    namespace: SERVICES_NAMESPACE,
+    namespace,
     body,
     fieldManager: 'zonewright',
   });

@@ -23,6 +23,7 @@ import {
 } from './routing.ts';
 import { connectKubernetesClients, patchStatefulSet, readStatefulSet } from './stateful-sets.ts';
 import { retryCheckOnRoutingChanges } from './watch-changes.ts';
+import { requireOutOfServices, withholdFromServices, requireInServices } from './kubernetes-services.ts';
 
 const DELAY_MS = 1_000;
 
@@ -86,6 +87,8 @@ interface Shift {
   readonly split: TrafficSplit;
   /** Instances that must be registered before the traffic moves. */
   readonly onto?: Generation;
+  /** The new generation, if it also leaves its Kubernetes Services while the traffic is back with the old one. */
+  readonly withheld?: number;
 }
 
 interface Retirement {
@@ -95,14 +98,18 @@ interface Retirement {
 
 export const trafficMutations = (access: ServicesAccess) => ({
   /** Changes a roll's traffic split, and waits until every router applies it. */
-  'service.shift': asActivity('move traffic', ({ service, split, onto }: Shift): Promise<void> => {
+  'service.shift': asActivity('move traffic', ({ service, split, onto, withheld }: Shift): Promise<void> => {
+    const connection = { access: access.kubernetes, signal: Context.current().cancellationSignal };
     let isWritten = false;
     return retryCheckOnRoutingChanges(access, async () => {
       if (!isWritten) {
+        if (onto && withheld) await withholdFromServices(connection, service, withheld, null);
         if (onto) await requireRegistered(access, service, onto);
+        if (onto && withheld) await requireInServices(connection, { service, ...onto }, onto.count);
         await advanceSplit(access, service, split);
         isWritten = true;
       }
+      if (!onto && withheld) await withholdFromServices(connection, service, withheld, split.operation);
       await requireApplied(access, service, split);
     });
   }),
@@ -118,7 +125,9 @@ export const trafficMutations = (access: ServicesAccess) => ({
         if (!set?.replicas) continue;
         if (instanceNumbers(one).some((number) => isInRouters(routing, number)))
           throw new NotYet(`${formatServiceInstanceRange(service, one)} still get traffic`, DELAY_MS);
-        await patchStatefulSet(cluster, set.name, { replicas: 0 });
+        if (set.isFromManifests)
+          requireOutOfServices(await listInstancePods(cluster, service, one.generation));
+        await patchStatefulSet(cluster, set, { replicas: 0 });
       }
       await retryCheckOnRoutingChanges(access, async () => {
         const { hosts, unready } = await readEffectiveRouting(access, service);

@@ -1,8 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
-import { ApiException } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { gunzipSync } from 'node:zlib';
-import { z } from 'zod';
 import { NotYet } from '../../domain/errors.ts';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
 import {
@@ -13,7 +11,7 @@ import {
 import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
-import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
+import { createKubernetesObjectClient, withoutContent } from '../cloud/kubernetes/objects-api.ts';
 import {
   readKubernetesObjectBatch,
   type KubernetesObjectBatchRef,
@@ -26,27 +24,6 @@ export interface ApplyObjectsInput {
   readonly namespace: string;
   /** Each object as gzipped JSON in Base64, as returned by `resources.page`. */
   readonly objects: readonly string[];
-}
-
-const statusSchema = z.object({
-  reason: z.string().optional(),
-  details: z.object({ causes: z.array(z.object({ field: z.string().optional() })).optional() }).optional(),
-});
-
-/** Reduces an API error to its status, reason and field names, because the message may quote a Secret's content. */
-function withoutContent(error: unknown): unknown {
-  if (!(error instanceof ApiException)) return error;
-  let status: z.output<typeof statusSchema> = {};
-  try {
-    status = statusSchema.parse(JSON.parse(String(error.body)));
-  } catch {
-    // Not a Status object: only the HTTP status is known.
-  }
-  const fields = status.details?.causes?.flatMap(({ field }) => field || []) ?? [];
-  const where = fields.length === 0 ? '' : ` in ${fields.join(', ')}`;
-  const message = `the API server returned ${error.code} ${status.reason ?? 'Failure'}${where}. Its message may quote a secret and is withheld; "kubectl apply --dry-run=server" shows it`;
-  const body = JSON.stringify({ kind: 'Status', code: error.code, reason: status.reason, message });
-  return new ApiException(error.code, message, body, {});
 }
 
 /** Returns the Secrets among the initial resources. @throws {NotYet} until a pki worker has delivered them */

@@ -7,7 +7,7 @@ import {
   BORDER_ADMIN_BINDING,
   BORDER_RULES,
   BORDER_URLS,
-  type BorderRule,
+  rbacPolicyRule,
 } from '../../domain/zone/kubernetes/border-rights.ts';
 import type { MachineFile } from '../host/files.ts';
 
@@ -40,17 +40,10 @@ const limitedRoles = (): object[] =>
     const urls = namespace === undefined ? [{ nonResourceURLs: BORDER_URLS, verbs: ['get'] }] : [];
     const common = { apiVersion: `${RBAC}/v1`, metadata: { name: ROLE, namespace } };
     return [
-      { ...common, kind, rules: [...rules.map(policyRule), ...urls] },
+      { ...common, kind, rules: [...rules.map(rbacPolicyRule), ...urls] },
       { ...common, kind: `${kind}Binding`, roleRef: { apiGroup: RBAC, kind, name: ROLE }, subjects: BORDERS },
     ];
   });
-
-const policyRule = ({ group, resource, verbs, names }: BorderRule): object => ({
-  apiGroups: [group],
-  resources: [resource],
-  verbs,
-  resourceNames: names,
-});
 
 /** Kubernetes would fill a Secret of another type with the token of a service account in kube-system. */
 function canaryOnlyPolicy(): object[] {

@@ -6,6 +6,7 @@ import {
   SERVING_READINESS_GATE,
   DEREGISTERED_ANNOTATION,
   STATIC_ROUTING_LABEL,
+  SERVING_PORT_ANNOTATION,
 } from '../../domain/discovery/values.ts';
 import type { Pod } from '../host/pods.ts';
 
@@ -36,12 +37,13 @@ export interface PodRegistration {
 
 /** Returns the registration for a serving pod, or a message that explains why it cannot be registered. */
 export function podRegistrationOf(pod: Pod): PodRegistration | string {
-  const { labels, name } = pod.metadata;
+  const { labels, annotations, name } = pod.metadata;
   const service = labels[SERVICE_LABEL] ?? '';
   const number = labels[INSTANCE_NUMBER_LABEL] ?? '';
-  const port = pod.spec.containers
-    .flatMap(({ ports }) => ports)
-    .find(({ name }) => name === SERVING_PORT_NAME);
+  const port =
+    annotations[SERVING_PORT_ANNOTATION] ??
+    pod.spec.containers.flatMap(({ ports }) => ports).find(({ name }) => name === SERVING_PORT_NAME)
+      ?.containerPort;
   if (!SERVICE_NAME.test(service)) return `label ${SERVICE_LABEL} is "${service}"`;
   if (!INSTANCE_NUMBER.test(number)) return `label ${INSTANCE_NUMBER_LABEL} is "${number}"`;
   const set = statefulSetOf(pod);
@@ -49,7 +51,7 @@ export function podRegistrationOf(pod: Pod): PodRegistration | string {
     return `the pod is not instance ${number} of a StatefulSet of "${service}"`;
   if (port === undefined) return `no container has a port "${SERVING_PORT_NAME}"`;
   if (pod.status.podIP === undefined) return 'it has no address';
-  return { service, number: Number(number), address: `${pod.status.podIP}:${port.containerPort}` };
+  return { service, number: Number(number), address: `${pod.status.podIP}:${port}` };
 }
 
 /** Returns the patch that makes a pod's readiness gate show whether it is serving; undefined if none is needed. */

@@ -23,9 +23,10 @@ import { readEtcdPrefixSnapshot } from '../discovery/snapshot.ts';
 import { ReadinessGates } from './gates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { KubernetesApi } from '../host/kubernetes.ts';
-import { NodePods, type Pod } from '../host/pods.ts';
+import { NodePodsOfAllNamespaces, type Pod } from '../host/pods.ts';
 import { podRegistrationOf, isServing, staysRouted } from './pod.ts';
 import { SystemdServiceRunner } from './units.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 
 export interface RegistrationAgentOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** The Kubernetes node name. */
@@ -48,7 +49,7 @@ const INTERVAL_MS = 10_000;
 export async function runRegistrationAgent(options: RegistrationAgentOptions): Promise<void> {
   const { signal, api, node, files } = options;
   const trigger = new ReconcileTrigger();
-  const pods = new NodePods(api, node);
+  const pods = new NodePodsOfAllNamespaces(api, node);
   const gates = new ReadinessGates(api, signal);
   const units = new SystemdServiceRunner(files, node, () => pods.onChange());
   // Each pass covers all pods, so the events that arrive together share one.
@@ -57,7 +58,7 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
     pass ??= setImmediate(() => {
       pass = undefined;
       gates.reconcile(pods.all());
-      units.reconcile(pods.all());
+      units.reconcile(pods.all().filter(({ metadata }) => metadata.namespace === SERVICES_NAMESPACE));
       trigger.fire();
     });
   };
@@ -92,7 +93,7 @@ class RegistrationKeys {
     this.#lease = lease;
   }
 
-  async round(pods: NodePods): Promise<undefined> {
+  async round(pods: NodePodsOfAllNamespaces): Promise<undefined> {
     const prefix = nodePrefix(this.#options.node);
     const { byPrefix: below } = await readEtcdPrefixSnapshot(this.#client, [prefix]);
     const existing = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));

@@ -16,6 +16,7 @@ export interface InstanceLogOptions extends LogFilter {
   readonly instance?: number;
   /** Read the logs from before each container's last restart. */
   readonly previous?: true;
+  readonly namespace?: string | undefined;
 }
 
 /** The API server's address and the credentials for it. */
@@ -27,7 +28,7 @@ export interface ApiServerConnection {
 
 /** How often to poll for new service instances while following the logs. */
 const POLL_MS = 1_000;
-const PODS = `/api/v1/namespaces/${SERVICES_NAMESPACE}/pods`;
+const podsIn = (namespace = SERVICES_NAMESPACE): string => `/api/v1/namespaces/${namespace}/pods`;
 
 /**
  * Streams the logs of all containers of a service. An unreadable container does not affect the others.
@@ -90,7 +91,9 @@ async function listContainerRuns(
   options: InstanceLogOptions,
 ): Promise<ContainerRun[]> {
   const selector = encodeURIComponent(`${SERVICE_LABEL}=${service}`);
-  const { items } = JSON.parse(await text(await request(`${PODS}?labelSelector=${selector}`))) as {
+  const { items } = JSON.parse(
+    await text(await request(`${podsIn(options.namespace)}?labelSelector=${selector}`)),
+  ) as {
     items: V1Pod[];
   };
   return items.flatMap(({ metadata, spec, status }) => {
@@ -139,7 +142,7 @@ function pathOf(
     ...(options.previous ? { previous: 'true' } : {}),
     ...(since === undefined ? wanted : { sinceTime: since }),
   });
-  return `${PODS}/${pod}/log?${query.toString()}`;
+  return `${podsIn(options.namespace)}/${pod}/log?${query.toString()}`;
 }
 
 async function read(

@@ -100,7 +100,7 @@ const inLowerCase = (text: string): string =>
 function streamsOf(source: LogSource): string {
   if (source === 'all') return '*';
   if ('service' in source) {
-    const pod = `${SERVICES_NAMESPACE}_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;
+    const pod = `[^_]+_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;
     return `{file=~${JSON.stringify(`${POD_LOGS_DIR}/${pod}.+`)}}`;
   }
   const { machine, unit } = source;

@@ -15,7 +15,7 @@ import { catalogEntries } from '../../domain/pki-catalog/entries.ts';
 import { IMAGE_FEATURES, recipeFileSchema, type ImageFeature } from '../../domain/recipe.ts';
 import { rolloutSettingsOf } from '../../domain/services/plan/rollout-settings.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
-import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import {
@@ -25,13 +25,14 @@ import {
 import { readUserFile } from '../../planning/input/yaml-file.ts';
 import { recipeFolderOf } from '../../planning/recipes/read-recipe.ts';
 import * as catalogs from '../../planning/services/read-catalogs.ts';
-import { servicesFromDocument } from '../../planning/services/read-services.ts';
+import { servicesFromDocument, servicesWrittenIn } from '../../planning/services/read-services.ts';
 import {
   assertRecipeSuitsZone,
   zoneSpecFromDocument,
   type RecipeFeatures,
 } from '../../planning/zones/read-spec.ts';
 import type { FileKind } from './file-kinds.ts';
+import { holdsKubernetesObjects } from '../../planning/services/manifests/read.ts';
 
 export interface FileError {
   /** The file that has the error: the checked file, or the recipe that it names. */
@@ -88,7 +89,9 @@ export async function validateFile(name: string, prices: PriceList, kind?: FileK
   };
   await check(async () => {
     const bytes = await readUserFile(file, file);
-    result.kind ??= detectKind(parseYamlDocuments(bytes, file), file);
+    result.kind ??= holdsKubernetesObjects(bytes)
+      ? 'services'
+      : detectKind(parseYamlDocuments(bytes, file), file);
     await VALIDATORS[result.kind]({ bytes, prices, result, check });
   });
   result.errors.sort((a, b) => a.file.localeCompare(b.file) || (a.line ?? 0) - (b.line ?? 0));
@@ -156,7 +159,7 @@ function warnOfMisspeltRegion(region: string): void {
 }
 
 async function validateServices({ bytes, check, result: { file } }: Validation): Promise<void> {
-  const written = parseYaml(bytes, file, servicesSchema);
+  const written = await servicesWrittenIn(bytes, file);
   const services = await check(() => servicesFromDocument(written, file));
   const unvalidated = (written ?? {}) as ServicesSpec;
   await check(

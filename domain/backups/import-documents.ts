@@ -6,10 +6,13 @@ import { OAUTH2_REGISTRATIONS_PREFIX } from '../services/spec/oauth2.ts';
 import { resourceSecretsFolder } from '../zone/kubernetes/resource-secrets.ts';
 import { manifestKey, type ZoneManifest } from '../zone/state/manifest.ts';
 import type { RecoveryDocument, RecoverySet } from './recovery-set.ts';
+import { BUNDLES_FOLDER } from '../services/spec/deployment.ts';
 
-/** The documents that all zones share: service secrets and rendered resources. */
+/** The documents that all zones share: service secrets, the manifests of services, and rendered resources. */
 export const sharedDocuments = ({ documents }: RecoverySet): RecoveryDocument[] =>
-  documents.filter(({ key }) => /^(secrets|resources)\/[^/]+\.json$/.test(key));
+  documents.filter(
+    ({ key }) => /^(secrets|resources)\/[^/]+\.json$/.test(key) || key.startsWith(BUNDLES_FOLDER),
+  );
 
 /** The zone's own documents. The manifest comes last, so that an interrupted import leaves no zone without keys. */
 export function zoneDocuments({ zone, documents }: RecoverySet): RecoveryDocument[] {

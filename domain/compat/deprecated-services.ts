@@ -10,7 +10,7 @@ import { refusedDockerOptionNotes, translateDockerOptions } from '../services/sp
 /** True for a valid service with neither containers nor a port, which describes nothing that could run. */
 function isIdle(service: unknown): boolean {
   const { data: spec } = serviceSchema.safeParse(service);
-  return spec !== undefined && spec.containers.length === 0 && unitPort(spec) === undefined;
+  return spec !== undefined && !spec.from && spec.containers.length === 0 && unitPort(spec) === undefined;
 }
 
 const entriesOf = (services: unknown): [string, unknown][] =>

@@ -9,6 +9,8 @@ export const DISCOVERY_LEASE_TTL_SECONDS = 60;
 export const SERVICE_LABEL = 'zonewright.dev/service';
 export const INSTANCE_NUMBER_LABEL = 'apps.kubernetes.io/pod-index';
 export const SERVING_PORT_NAME = 'serve';
+/** The routed port of a pod from manifests, whose ports keep their own names. */
+export const SERVING_PORT_ANNOTATION = 'zonewright.dev/port';
 export const SERVING_READINESS_GATE = 'zonewright.dev/serving';
 /** On the pods of a service whose public endpoints have `type: static`. */
 export const STATIC_ROUTING_LABEL = 'zonewright.dev/static';

@@ -26,7 +26,10 @@ export const zoneDocument = {
   spec: inline('The contents of a zone file.'),
 };
 export const servicesDocument = {
-  file: text('The path of a services file.').optional(),
+  file: text('The path of a services file, or of Kubernetes manifests.').optional(),
+  namespace: text(
+    'The namespace of the objects in manifests that name none (default: `default`).',
+  ).optional(),
   services: inline('The contents of a services file.'),
 };
 export const rolloutSettings = {

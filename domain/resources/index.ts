@@ -48,6 +48,7 @@ import { snapshotCopy } from './snapshot-copy.ts';
 import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
+import { serviceObjects } from './service-objects.ts';
 
 /**
  * All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table.
@@ -99,6 +100,7 @@ export const resources = {
   'service-withdrawal': serviceDeregistration,
   'service-shrink': serviceScaleDown,
   'service-traffic': serviceTraffic,
+  'service-objects': serviceObjects,
   'etcd-backup': etcdBackup,
   'instance-halt': instanceStop,
   'snapshot-copy': snapshotCopy,
@@ -130,4 +132,5 @@ export const KINDS_HANDLED_ON_BORDER = [
   'service-withdrawal',
   'service-shrink',
   'service-traffic',
+  'service-objects',
 ] as const satisfies readonly Kind[];

@@ -8,7 +8,7 @@ export const SEALED_FOLDERS = ['zones/', 'secrets/'] as const;
 
 /** Whether the object with this zone store key holds data encrypted with that key. */
 export const holdsSealedData = (key: string): boolean =>
-  /^secrets\/|\/(key\.sealed|recovery\.json)$/.test(key);
+  /^secrets\/(?!manifests\/digest-key)|\/(key\.sealed|recovery\.json)$/.test(key);
 
 /** What the user can do when that key is unusable. */
 export const LOST_KEY_REMEDY =

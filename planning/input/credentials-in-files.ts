@@ -124,7 +124,9 @@ export function assertNoUrlCredentialsInServices(
   const found = Object.entries(services).flatMap(([name, spec]) =>
     notStoredYet(findUrlCredentials(spec, name), recorded[name]?.spec, file, warn),
   );
-  refuse(file, found, () => SERVICE_ALTERNATIVE);
+  refuse(file, found, (path) =>
+    path.includes('.from.') ? 'have the pods read it from a Secret' : SERVICE_ALTERNATIVE,
+  );
 }
 
 /**

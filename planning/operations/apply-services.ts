@@ -22,10 +22,13 @@ import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-op
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
+import { PendingBundles } from '../secrets/bundles.ts';
+import { checkManifestsInZone } from '../services/manifests/zone-checks.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
   readonly zone?: string;
+  readonly namespace?: string;
   /** Also stop services that are not in the file. */
   readonly prune?: boolean;
   /** Names of the services to apply. Default: all. */
@@ -38,11 +41,11 @@ export async function prepare(
   input: ParsedShortInput<'ApplyServices'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const { zone, only, prune, remove } = input;
+  const { zone, only, prune, remove, namespace } = input;
   const flags = rollFlagsOf(input, what);
   if (remove === undefined) {
     const file = requireDocument(input, 'services', what);
-    return prepareApplyServices(sources, file, { ...flags, ...defined({ zone, only, prune }) });
+    return prepareApplyServices(sources, file, { ...flags, ...defined({ zone, only, prune, namespace }) });
   }
   for (const other of ['file', 'services', 'only', 'prune'] as const)
     refuseTogether(input, ['remove', other], what);
@@ -60,7 +63,8 @@ async function prepareApplyServices(
   servicesFile: UserDocument,
   flags: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const services = await readServices(servicesFile);
+  const bundles = new PendingBundles(sources.context);
+  const services = await readServices(servicesFile, { bundles, namespace: flags.namespace });
   const file = documentName(servicesFile);
   const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
   assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);
@@ -73,7 +77,8 @@ async function prepareApplyServices(
   );
   const { zone, domain } = zoneState;
   const naming = { id: `services-${zone}`, question: `Change services of ${domain}?` };
-  return requestApply(sources, zoneState, versioned, flags, naming);
+  const request = await requestApply(sources, zoneState, versioned, flags, naming);
+  return { ...request, provide: () => bundles.upload().then(() => request.provide?.()) };
 }
 
 /** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
@@ -90,13 +95,14 @@ async function prepareServiceRemoval(
   return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [service] }, naming);
 }
 
-function requestApply(
-  { context }: RequestDependencies,
+async function requestApply(
+  sources: RequestDependencies,
   zoneState: ZoneState,
   services: ServicesSpec,
   { prune = false, only, ...flags }: ApplyServicesOptions,
   naming: { readonly id: string; readonly question: string },
-): OperationRequest<'ApplyServices'> {
+): Promise<OperationRequest<'ApplyServices'>> {
+  const { context } = sources;
   const options = parseRollFlags(flags);
   const { zone, environment } = zoneState;
   const { bucket } = context.store;
@@ -118,6 +124,7 @@ function requestApply(
     ...naming,
     plan: [
       formatServicesApplyPlan(plan, zoneState),
+      ...(await checkManifestsInZone(sources, zone, plan.rolls)),
       ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
     destroys: prune ? gone.map((service) => `service ${service}`) : [],

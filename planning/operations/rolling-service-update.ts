@@ -12,10 +12,14 @@ import type { OperationRequest } from '../request.ts';
 import { type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import { prepareServiceChange } from '../services/service-change.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { PendingBundles } from '../secrets/bundles.ts';
+import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
+import { ClientError } from '../../connections/errors.ts';
 
 interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the running spec. */
   readonly file?: UserDocument;
+  readonly namespace?: string;
   /** New container images, each written as `<image>` or `<container>=<image>`. */
   readonly image?: readonly string[];
 }
@@ -45,7 +49,10 @@ export async function prepare(
       image,
       'the new image, or one of "services", "restart", "instances" and "rollback"',
     );
-  return prepareRollingUpdate(sources, zone, service, { ...flags, ...defined({ file, image }) });
+  return prepareRollingUpdate(sources, zone, service, {
+    ...flags,
+    ...defined({ file, image, namespace: input.namespace }),
+  });
 }
 
 /**
@@ -59,12 +66,17 @@ async function prepareRollingUpdate(
   service: string,
   flags: RollingUpdateOptions,
 ): Request {
+  const bundles = new PendingBundles(sources.context);
   // Validate the file first, so that its errors are reported even if AWS is unreachable.
   const file =
     flags.file === undefined
       ? undefined
       : {
-          [service]: requireService(await readServices(flags.file), service, `"${documentName(flags.file)}"`),
+          [service]: requireService(
+            await readServices(flags.file, { bundles, namespace: flags.namespace }),
+            service,
+            `"${documentName(flags.file)}"`,
+          ),
         };
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const recorded = requireService(zoneState.recorded, service, zoneState.zone);
@@ -76,7 +88,8 @@ async function prepareRollingUpdate(
   );
   const given = file && resolveEndpoints(zoneState, file)[service];
   const spec = withContainerImages(service, given ?? recorded.spec, flags.image ?? []);
-  return prepareServiceChange(sources, zoneState, { service, spec }, flags);
+  const request = await prepareServiceChange(sources, zoneState, { service, spec }, flags);
+  return given?.from ? { ...request, provide: () => bundles.upload() } : request;
 }
 
 /** Plans replacing all instances without changing the spec. @throws {ClientError} if the zone has no such service */
@@ -100,6 +113,13 @@ async function prepareServiceScale(
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const { spec } = requireService(zoneState.recorded, service, zoneState.zone);
+  const autoscaler = autoscalerOf(spec.from);
+  if (autoscaler)
+    throw new ClientError(
+      'refused',
+      `Cannot scale "${service}": HorizontalPodAutoscaler "${autoscaler.name}" does`,
+      { expectation: 'a change of its minReplicas in the manifests' },
+    );
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
     { num_instances: count },

@@ -19,12 +19,20 @@ export async function uploadResourceSecrets(
     secrets === undefined ? [] : [[digest, secrets]],
   );
   if (entries.length === 0) return;
-  const Key = resourceSecretsKey(zone);
+  await uploadSealed(aws, bucket, resourceSecretsKey(zone), JSON.stringify(Object.fromEntries(entries)));
+}
+
+/** Writes a text to the zone store, encrypted so that only the PKI worker can read it. */
+export async function uploadSealed(
+  aws: Pick<AwsClients, 's3' | 'kms'>,
+  bucket: string,
+  Key: string,
+  text: string,
+): Promise<void> {
   const place = `${bucket}/${Key}`;
   const key = randomBytes(32);
   const nonce = randomBytes(12);
   const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(Buffer.from(place));
-  const text = JSON.stringify(Object.fromEntries(entries));
   const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
   const Body = JSON.stringify({
     algorithm: 'AES-256-GCM',

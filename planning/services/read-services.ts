@@ -1,3 +1,5 @@
+import { stat } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { printDeprecationWarning, printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { validateDocument } from '../../domain/input/line-numbers.ts';
@@ -13,15 +15,48 @@ import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/sp
 import { normalizeCommandLines } from '../../domain/services/spec/written-command-lines.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
-import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
+import { readUserFile, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
+import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import { serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
+import { kubernetesObjectsIn, readKubernetesManifests } from '../zones/manifest-files.ts';
+import { holdsKubernetesObjects } from './manifests/read.ts';
+import { resolveManifestPaths, servicesInManifests, type ManifestOptions } from './manifests/services.ts';
 
 /**
- * Reads `services.yml`.
+ * Reads `services.yml`, or a file or folder of Kubernetes manifests. `-` is the standard input.
  *
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
-export async function readServices(file: UserDocument): Promise<ServicesSpec> {
-  return servicesFromDocument(await readYamlFile(file, 'the services', servicesSchema), documentName(file));
+export async function readServices(file: UserDocument, options: ManifestOptions = {}): Promise<ServicesSpec> {
+  // An inline document may be planned by a Temporal worker, whose files it must not name.
+  if (typeof file !== 'string')
+    return servicesFromDocument(await readYamlFile(file, 'the services', servicesSchema), file.name);
+  const isFolder = await stat(file).then(
+    (found) => found.isDirectory(),
+    () => false,
+  );
+  if (isFolder)
+    return servicesFromDocument(
+      await servicesInManifests(await readKubernetesManifests(file, '.'), file, options),
+      file,
+    );
+  const bytes = file === '-' ? await buffer(process.stdin) : await readUserFile(file, 'the services');
+  return servicesFromDocument(await servicesWrittenIn(bytes, file, options), file);
+}
+
+/** Parses a services file or Kubernetes manifests, for `servicesFromDocument`. */
+export async function servicesWrittenIn(
+  bytes: Uint8Array,
+  file: string,
+  options: ManifestOptions = {},
+): Promise<unknown> {
+  // `parseYaml` refuses a file that was too large to be read whole.
+  if (bytes.length <= USER_INPUT_LIMITS.fileBytes && holdsKubernetesObjects(bytes))
+    return servicesInManifests(kubernetesObjectsIn(bytes, file), file, options);
+  const written = parseYaml(bytes, file, servicesSchema);
+  await resolveManifestPaths(written, file, options);
+  return written;
 }
 
 /** Validates a services file that `parseYaml` has read with `servicesSchema`. @throws {InvalidInput} */
@@ -57,10 +92,25 @@ export function withContainerImages(
   spec: ServiceSpec,
   images: readonly string[],
 ): ServiceSpec {
-  const names = spec.containers.map(({ name }) => name);
-  const chosen = new Map(images.map((given) => parseImageOption(service, names, given)));
-  const containers = spec.containers.map((one) => ({ ...one, image: chosen.get(one.name) ?? one.image }));
-  return { ...spec, containers };
+  const names = serviceContainersOf(spec).map(({ name }) => name);
+  const pod = spec.from?.template.spec;
+  const initNames = pod?.initContainers?.map(({ name }) => name) ?? [];
+  const chosen = new Map(
+    images.map((given) =>
+      parseImageOption(service, given.includes('=') ? [...names, ...initNames] : names, given),
+    ),
+  );
+  const changed = <T extends { name: string; image: string }>(all: readonly T[]): T[] =>
+    all.map((one) => ({ ...one, image: chosen.get(one.name) ?? one.image }));
+  if (!spec.from || !pod) return { ...spec, containers: changed(spec.containers) };
+  const containers = {
+    containers: changed(pod.containers),
+    ...(pod.initContainers && { initContainers: changed(pod.initContainers) }),
+  };
+  return {
+    ...spec,
+    from: { ...spec.from, template: { ...spec.from.template, spec: { ...pod, ...containers } } },
+  };
 }
 
 function parseImageOption(

@@ -14,13 +14,14 @@ import {
 } from '../../domain/services/plan/name-conflicts.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
-import { serviceSpecWarnings } from '../../domain/services/kubernetes/shape.ts';
+import { serviceSpecWarnings, serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedServiceChangeFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
+import { checkManifestsInZone } from './manifests/zone-checks.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -48,6 +49,7 @@ export async function prepareServiceChange(
     plan: [
       serviceChangeText(plan, recorded[service]?.spec),
       ...notes.map((line) => `note: ${rewordForDisplay(line)}`),
+      ...(await checkManifestsInZone(sources, zone, [plan])),
       ...('next' in plan ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
     document: { plan: withDeprecatedServiceChangeFields(plan), notes, hash: plan.hash },
@@ -73,7 +75,10 @@ async function queueBehindRunningRoll(
   if (first === undefined) return request;
   const { service, spec } = desired;
   const hash = queuedChangeHash(zone, desired);
-  const images = spec.containers.map(({ image }) => image).join(', ') || 'its unit';
+  const images =
+    serviceContainersOf(spec)
+      .map(({ image }) => image)
+      .join(', ') || 'its unit';
   return {
     ...request,
     id: first.next,

@@ -31,16 +31,21 @@ export async function readKubernetesManifests(path: string, folder: string): Pro
       const expected = `a Kubernetes manifest that can be read: ${cause.message}`;
       throw new InvalidInput(name, [{ path: 'path', value: name, expected }], { cause });
     });
-    const documents = parseKubernetesManifests(decodeKubernetesManifest(bytes), name);
-    return extractKubernetesObjects(
-      documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
-    );
+    return kubernetesObjectsIn(bytes, name);
   });
   const kustomization = files.find((file) => /^kustomization\.ya?ml$/.test(basename(file)));
   if (kustomization === undefined) return (await validateAll(path, reads)).flat();
   const expected =
     'plain manifests, not a kustomization: write the output of "kubectl kustomize" to a file, and name that file';
   throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
+}
+
+/** @param name that of the file, for error messages */
+export function kubernetesObjectsIn(bytes: Uint8Array, name: string): ObjectWithOrigin[] {
+  const documents = parseKubernetesManifests(decodeKubernetesManifest(bytes), name);
+  return extractKubernetesObjects(
+    documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
+  );
 }
 
 /** Removes null fields, as `kubectl apply` does. The API server would turn a null label or ConfigMap entry into "". */

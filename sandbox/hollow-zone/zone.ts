@@ -40,6 +40,7 @@ const CONTROLLERS = [
   'replicaset',
   'endpointslice',
   'garbage-collector',
+  'horizontal-pod-autoscaler',
   'namespace',
 ];
 /** The same API rate limits as on directors. */

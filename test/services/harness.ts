@@ -28,6 +28,9 @@ import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 import { planActivities } from '../workflows/plan-activities.ts';
+import { bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
+import { serviceObjectsMutations } from '../../activities/service/manifests/objects-mutations.ts';
+import { manifestDryRunQueries } from '../../activities/service/manifests/dry-run-queries.ts';
 
 export const ZONE = 'zone03';
 type AnyActivity = (input: never) => Promise<unknown>;
@@ -56,6 +59,9 @@ export class ServiceHarness<Z extends TestZone> {
   readonly recorded: Record<string, RecordedService> = {};
   /** Uploaded services files, by digest. */
   readonly sent: Record<string, ServicesSpec> = {};
+  /** The contents of manifests, by digest. They reach the border without KMS and S3. */
+  readonly bundles = new Map<string, string>();
+  readonly #delivered = new Map<string, string>();
   /** A hook that is awaited before each in-cluster activity, so that a test can act at that point. */
   beforeActivity: (activity: string) => Promise<void> = async () => undefined;
   readonly #env: TestWorkflowEnvironment;
@@ -102,6 +108,7 @@ export class ServiceHarness<Z extends TestZone> {
       { taskQueue: TASK_QUEUES.workflows, workflowBundle: bundle, ...workflowWorkerActivities() },
       { taskQueue: TASK_QUEUES.aws, activities: this.#storeActivities() },
       { taskQueue: TASK_QUEUES.keeper, activities: keeperActivities(this.client) },
+      { taskQueue: TASK_QUEUES.pki, activities: { 'manifests.deliver': this.#deliver } },
       { taskQueue: zoneQueue(ZONE), activities: this.#zoneActivities() },
     ];
     this.#workers = await Promise.all(hosted.map((one) => Worker.create({ ...common, ...one })));
@@ -133,12 +140,18 @@ export class ServiceHarness<Z extends TestZone> {
   }
 
   /** Starts applying a services file, with the plan already approved. */
-  apply(services: ServicesSpec, options: RollOptions, prune = false): Promise<WorkflowHandle> {
+  apply(
+    services: ServicesSpec,
+    options: RollOptions,
+    prune = false,
+    only?: string[],
+  ): Promise<WorkflowHandle> {
+    const id = ['services', ...(only ?? [])].join('-');
     const { zoneState: ground } = this;
-    const { hash } = planApply({ ground, services, running: this.recorded, options, prune });
+    const { hash } = planApply({ ground, services, running: this.recorded, options, prune, only });
     const { digest } = serializeServicesSpec(services);
     this.sent[digest] = services;
-    return this.start('ApplyServices', 'services', { services: digest, options, prune, approvedPlan: hash });
+    return this.start('ApplyServices', id, { services: digest, options, prune, only, approvedPlan: hash });
   }
 
   async close(): Promise<void> {
@@ -147,8 +160,14 @@ export class ServiceHarness<Z extends TestZone> {
     await Promise.all([this.zone.stop(), this.#env.teardown()]);
   }
 
+  readonly #deliver = async ({ service = '', wanted = '', former = '' }): Promise<void> => {
+    const texts = [wanted, former].flatMap((digest) => this.bundles.get(digest) ?? []);
+    this.#delivered.set(bundlesDeliveryId(service), JSON.stringify(texts));
+  };
+
   #zoneActivities(): Record<string, AnyActivity> {
-    const held = Object.entries<AnyActivity>(zoneActivities(this.zone.access)).map(([name, run]) => {
+    const access = { ...this.zone.access, readDelivered: async (id: string) => this.#delivered.get(id) };
+    const held = Object.entries<AnyActivity>(zoneActivities(access)).map(([name, run]) => {
       const first = async (input: never) => {
         await this.beforeActivity(name);
         return run(input);
@@ -208,7 +227,10 @@ const zoneActivities = (access: ServicesAccess) => {
   };
   return {
     ...createActivitiesForResourceKinds(createServiceHandlers(access, settings), settings),
-    ...guardMutationsWithZoneLock(serviceMutations(access), settings.permits),
-    ...asReadOnlyActivities(serviceQueries(access)),
+    ...guardMutationsWithZoneLock(
+      { ...serviceMutations(access), ...serviceObjectsMutations(access) },
+      settings.permits,
+    ),
+    ...asReadOnlyActivities({ ...serviceQueries(access), ...manifestDryRunQueries(access) }),
   };
 };

@@ -12,8 +12,7 @@ import type { accessMutations } from '../../activities/pki/access-mutations.ts';
 import type { InputWithZoneLockLease } from '../../activities/runtime/wrappers.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { ADMIN_ACTIVITIES } from '../../domain/zone/kubernetes/border-rights.ts';
-import { scheduleWithAdminCertificate } from './admin-certificates.ts';
+import { scheduleWithNeededRights } from './admin-certificates.ts';
 import { withTaskQueue } from './queues.ts';
 
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
@@ -26,6 +25,7 @@ const MUTATING_WAITS = [
   'etcd.prove',
   'etcd.restored',
   'etcd.snapshot',
+  'manifests.deliver',
   'node.drain',
   'objects.restore',
   'pki.advance',
@@ -48,6 +48,7 @@ const PKI_ACTIVITIES: readonly string[] = [
   'backup.replicate',
   'recovery.keyOpens',
   'keys.ready',
+  'manifests.deliver',
   'pki.advance',
   'pki.deliver',
   'secrets.open',
@@ -106,9 +107,7 @@ export function scheduleActivityByName(
 ): Promise<unknown> {
   const outsideZones = PKI_ACTIVITIES.includes(name) ? TASK_QUEUES.pki : TASK_QUEUES.aws;
   const onQueue = withTaskQueue(zone === undefined ? outsideZones : zoneQueue(zone), options);
-  return zone !== undefined && ADMIN_ACTIVITIES.includes(name)
-    ? scheduleWithAdminCertificate(name, input as object, onQueue, zone)
-    : scheduleActivity(name, [input], onQueue);
+  return scheduleWithNeededRights(name, input as object, onQueue, zone);
 }
 
 /** Schedules an activity by name, with the operation's lease added to its input. */

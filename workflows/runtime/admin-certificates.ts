@@ -12,7 +12,7 @@ import {
 } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { ADMIN_CERTIFICATE_NEEDED } from '../../domain/zone/kubernetes/border-rights.ts';
+import { ADMIN_CERTIFICATE_NEEDED, ADMIN_ACTIVITIES } from '../../domain/zone/kubernetes/border-rights.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
 import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 
@@ -22,7 +22,18 @@ const granted = new Map<string, readonly string[]>();
 /** A border that refuses a certificate this new has no use for another: its key is not the certified one. */
 const MIN_REGRANT_MS = 10 * MINUTE;
 
-export async function scheduleWithAdminCertificate(
+/** Schedules any activity, with a certificate if it needs one. */
+export const scheduleWithNeededRights = <T>(
+  name: string,
+  input: object,
+  options: ActivityOptions,
+  zone: string | undefined,
+): Promise<T> =>
+  zone !== undefined && ADMIN_ACTIVITIES.includes(name)
+    ? (scheduleWithAdminCertificate(name, input, options, zone) as Promise<T>)
+    : scheduleActivity<T>(name, [input], options);
+
+async function scheduleWithAdminCertificate(
   name: string,
   input: object,
   options: ActivityOptions,

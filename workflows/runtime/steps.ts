@@ -23,6 +23,7 @@ import { describeWaitWithDeadline, waitUntilResourceReady } from './readiness.ts
 import { RESOURCE_HANDLER_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
 import { continueAsNewIfHistoryIsLong, isHistoryLong } from './continue-as-new.ts';
 import type { UndoEntry } from './undo.ts';
+import { scheduleWithNeededRights } from './admin-certificates.ts';
 
 type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
 
@@ -202,14 +203,15 @@ async function createAndWait(
   const { noun, waitsFor } = resources[kind];
   const taskQueue = taskQueueForKind(kind, operation.input.zone);
   const create = () =>
-    scheduleActivity<Ref>(
+    scheduleWithNeededRights<Ref>(
       `${kind}.create`,
-      [{ ...input, tags, lease: operation.lease }],
+      { ...input, tags, lease: operation.lease },
       withTaskQueue(taskQueue, {
         ...RESOURCE_HANDLER_ACTIVITY_OPTIONS,
         ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
         summary,
       }),
+      operation.input.zone,
     );
   undo.unanswered = true;
   const ref =

@@ -4,7 +4,6 @@ import {
   ApplicationFailure,
   CancellationScope,
   log,
-  scheduleActivity,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -21,6 +20,7 @@ import { isScheduleToStartTimeout } from './failure-types.ts';
 import { askAboutFailedUndos, type QuestionContext, type FailedUndo } from './questions.ts';
 import { withTaskQueue, taskQueueForKind } from './queues.ts';
 import { SHORT_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
+import { scheduleWithNeededRights } from './admin-certificates.ts';
 
 /**
  * How to undo one step. It is registered before the step is scheduled, since a step that times out may still take
@@ -190,10 +190,11 @@ async function undoOne(
   try {
     if (deadQueues.has(taskQueue)) throw noWorkerFailure(taskQueue);
     const undo = { ...input, ...(unanswered ? { mayAppear: true } : {}), lease };
-    await scheduleActivity<void>(
+    await scheduleWithNeededRights<void>(
       `${kind}.delete`,
-      [undo],
+      undo,
       withTaskQueue(taskQueue, { ...options, summary: `undoing ${step}` }),
+      zone,
     );
     status.step(step, { state: 'undone' });
     return undefined;

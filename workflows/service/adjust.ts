@@ -18,14 +18,18 @@ import { STRICT_SOAK } from '../manifest/instance-history.ts';
 import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import { waitUntilInstancesRegistered, waitUntilRoutersLoadDefinition } from './waits.ts';
+import { applyServiceObjects, involvesManifests, settleServiceObjects } from './manifests.ts';
+import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function updateServiceInPlace(
   operation: Operation,
-  plan: InPlaceServiceChange,
-  found: ServiceDescription,
+  planned: InPlaceServiceChange,
+  described: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
+  const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
+  const plan = autoscalerOf(planned.former) ? withCurrentCount(planned, found) : planned;
   const { service, runs, count, spec } = plan;
   const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
   const serving = found.generations.reduce((sum, one) => sum + one.announced, 0);
@@ -48,6 +52,14 @@ export async function updateServiceInPlace(
     instances: formatServiceInstanceRange(service, { ...runs, count }),
     stopped: toStop.count === 0 ? '' : formatServiceInstanceRange(service, toStop),
   };
+}
+
+function withCurrentCount(
+  plan: InPlaceServiceChange,
+  { generations }: ServiceDescription,
+): InPlaceServiceChange {
+  const { count } = generations.find(({ generation }) => generation === plan.runs.generation) ?? plan;
+  return { ...plan, count, runs: { ...plan.runs, count } };
 }
 
 async function start(
@@ -88,11 +100,19 @@ async function commit(
   plan: InPlaceServiceChange,
   recorder: ServicesRecorder,
 ): Promise<void> {
-  const { zone, service, runs, count, minAvailable } = plan;
+  const { zone, service, runs, count, minAvailable, spec } = plan;
   await operation.passCommitPoint(`${service} matches its spec`, async () => {
-    const what = { service, stopped: [], stays: runs.generation, minAvailable };
-    const summary = `setting the disruption budget of ${service} to ${minAvailable} available`;
+    const what = {
+      service,
+      stopped: [],
+      stays: runs.generation,
+      minAvailable: spec.from ? ('no budget' as const) : minAvailable,
+    };
+    const summary = spec.from
+      ? `finishing the change of ${service}`
+      : `setting the disruption budget of ${service} to ${minAvailable} available`;
     await operation.mutate['service.settle'](what, summary, zone);
+    if (spec.from) await settleServiceObjects(operation, plan, runs.generation);
     await recorder.finish({ ...plan, next: { ...runs, count } });
   });
 }

@@ -1,7 +1,7 @@
 /**
  * ApplyServices: makes a zone's services match a services file, one service at a time.
  *
- * 1. Compare the running services with the file, and plan.
+ * 1. Compare the running services with the file, and plan. Have the API server validate all Kubernetes manifests.
  * 2. Roll each service that needs new instances (`rollService`).
  * 3. Adjust each service that only needs scaling or a new definition (`updateServiceInPlace`).
  * 4. With `prune`, remove the services that the file does not name. No undo.
@@ -15,7 +15,7 @@ import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.
 import { extractInlineServicesSpec } from '../../domain/compat/deprecated-inputs.ts';
 import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
-import type { Generation } from '../../domain/services/state/record.ts';
+import { type Generation, generationsOf } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -34,6 +34,7 @@ import {
   assertNoAutoscalers,
 } from './rolling-service-update.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
+import { deliverAndValidateManifests } from './manifests.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -122,6 +123,9 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   const outline = await storePlanAndReturnSummary(operation, 'ApplyServices', { ...input, running: current });
   await obtainPlanApproval(operation, outline.hash, `change services of ${zone}`);
   checkLockScope(outline, input);
+  for (const [list, at] of itemsOf(outline, input))
+    if (list !== 'gone' && outline.fromManifests?.includes(outline[list][at] ?? ''))
+      await deliverAndValidateManifests(operation, await readPlanItem(operation, 'ApplyServices', list, at));
   return { outline, done: 0, rolled: [] };
 }
 
@@ -164,7 +168,7 @@ async function applyItem(
     const gone = await readPlanItem(operation, 'ApplyServices', list, at);
     await removeOne(
       operation,
-      gone,
+      gone.former ? { ...gone, generations: generationsOf(found.generations) } : gone,
       recorded[service]?.spec.drain_seconds ?? DEFAULT_DRAIN_SECONDS,
       input,
       recorder,
@@ -175,13 +179,19 @@ async function applyItem(
 
 async function removeOne(
   operation: Operation,
-  { service, generations }: ServiceRemoval,
+  { service, generations, former }: ServiceRemoval,
   drainSeconds: number,
   { zone, options }: Input,
   recorder: ServicesRecorder,
 ): Promise<void> {
   await operation.passCommitPoint(`${service} is being removed`, async () => {
     await removeService(operation, { zone, service, options }, generations, drainSeconds);
+    if (former)
+      await operation.mutate['manifests.settle'](
+        { service, former, generation: 0 },
+        `deleting the Kubernetes objects of ${service}`,
+        zone,
+      );
     await recorder.note({ [service]: null });
   });
 }

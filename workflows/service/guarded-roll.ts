@@ -26,6 +26,8 @@ import { soakOnBorder } from './soak.ts';
 import { addInstancesStep, deregistrationSteps, stepsForNewServiceGeneration } from './steps.ts';
 import { RollTraffic } from './traffic.ts';
 import { serviceWaitOptions, waitUntilInstancesDrained, waitUntilInstancesRegistered } from './waits.ts';
+import { involvesManifests, kubernetesServiceSteps } from './manifests.ts';
+import type { PlannedStep } from '../../domain/plan.ts';
 
 /** Most steps end sooner than this, and then need no watch of their own. */
 const QUICK_MS = 1_000;
@@ -42,6 +44,8 @@ export class GuardedRoll {
   #generations: Found;
   /** How many new instances have become healthy. */
   #started = 0;
+  /** Changes the user's Services before the first old instance is deregistered. Empty afterwards. */
+  readonly #serviceSteps: PlannedStep[];
 
   constructor(operation: Operation, plan: RollPlan, found: ServiceDescription) {
     const { old, next, spec, definition } = plan;
@@ -53,7 +57,9 @@ export class GuardedRoll {
     this.#plan = plan;
     this.#traffic = new RollTraffic(operation, plan);
     this.#generations = found.generations;
-    this.#hasKubernetesService = found.hasKubernetesService === true || definition.workerPort !== undefined;
+    this.#serviceSteps = kubernetesServiceSteps(plan);
+    this.#hasKubernetesService =
+      found.hasKubernetesService === true || involvesManifests(plan) || definition.workerPort !== undefined;
   }
 
   /** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
@@ -119,6 +125,8 @@ export class GuardedRoll {
     if (this.#started > 0) await this.#soak(0);
     // From here on, the old instances could not serve the share that the canary has left them.
     if (plan.canary?.steps && this.#traffic.areOldComplete) await this.#shift(undefined);
+    if (this.#started > 0 && this.#serviceSteps.length > 0)
+      await applyPlan(this.#operation, this.#serviceSteps.splice(0));
     this.#traffic.areOldComplete = false;
     this.#generations = withoutInstances(found, going);
     const keep = Math.min(plan.least, registeredCount(this.#generations));
@@ -157,9 +165,9 @@ export class GuardedRoll {
     await this.#operation.asStep(`announce ${this.#text()}`, async () => {
       await this.#shift(100);
       if (!this.#hasKubernetesService) return;
-      await this.#traffic.deregister(
-        deregistrationSteps(this.#plan, statusOf(this.standby, this.#generations), 1),
-      );
+      const after = this.#serviceSteps.map(({ step }) => step);
+      const steps = deregistrationSteps(this.#plan, statusOf(this.standby, this.#generations), 1);
+      await this.#traffic.deregister([...this.#serviceSteps, ...steps.map((one) => ({ ...one, after }))]);
     });
   }
 

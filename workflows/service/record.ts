@@ -17,7 +17,7 @@ import { SHORT_ACTIVITY_OPTIONS, STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime
 
 type ServiceDetails = Pick<
   RecordedService,
-  'spec' | 'version' | 'definition' | 'placement' | 'formerCredentials' | 'formerSecrets'
+  'spec' | 'version' | 'definition' | 'placement' | 'formerCredentials' | 'formerSecrets' | 'formerBundle'
 >;
 
 /** Keeps the zone's `services.json` up to date during a change, and corrects it after a rollback. */
@@ -72,6 +72,7 @@ export function createServicesRecorder(
       ...detailsOfNext(plan),
       formerCredentials: before ? credentialsOf(before) : [],
       formerSecrets: before ? secretsOf(before) : [],
+      formerBundle: before?.formerBundle ?? before?.spec.from?.bundle,
     };
   };
   operation.afterFailure(async () => {
@@ -124,6 +125,7 @@ const storedFields = ({
   placement,
   formerCredentials = [],
   formerSecrets = [],
+  formerBundle,
   generations,
 }: ServiceEntry) => ({
   spec,
@@ -132,5 +134,6 @@ const storedFields = ({
   ...(placement === undefined ? {} : { placement }),
   ...(formerCredentials.length === 0 ? {} : { formerCredentials }),
   ...(formerSecrets.length === 0 ? {} : { formerSecrets }),
+  ...(formerBundle === undefined ? {} : { formerBundle }),
   generations: generationsOf(generations),
 });

@@ -4,7 +4,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import { type RollPlan, resizeRoll } from '../../domain/services/plan/roll.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
@@ -15,6 +15,8 @@ import { serviceWaitOptions } from './waits.ts';
 import { GuardedRoll } from './guarded-roll.ts';
 import { rollWithoutSplit } from './roll-without-split.ts';
 import { splitsTraffic } from './soak.ts';
+import { applyServiceObjects, involvesManifests, settleServiceObjects } from './manifests.ts';
+import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 
 export interface RollResult {
   readonly service: string;
@@ -29,10 +31,12 @@ export interface RollResult {
 /** Replaces the instances of a service. Traffic only ever moves to instances that are registered, and none stops while a router can reach it. */
 export async function rollService(
   operation: Operation,
-  plan: RollPlan,
-  found: ServiceDescription,
+  planned: RollPlan,
+  described: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
+  const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
+  const plan = autoscalerOf(planned.former) ? resizeRoll(planned, found.generations) : planned;
   const { service, next, old } = plan;
   // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
   if (old.length > 0 && registeredCount(found.generations) === 0)
@@ -95,11 +99,17 @@ async function commit(
       const stopped = old.map(({ generation }) => generation);
       // A roll in several stages leaves annotations on the new generation, so have those cleared too.
       const stays = moves ? { stays: next.generation } : {};
-      const what = { service, stopped, minAvailable: budget.after, ...stays };
+      const what = {
+        service,
+        stopped,
+        minAvailable: plan.spec.from ? ('no budget' as const) : budget.after,
+        ...stays,
+      };
       const settled = operation.asStep(`settle ${service}`, () =>
         operation.mutate['service.settle'](what, `deleting the stopped generations of ${service}`, zone),
       );
       await inParallel(settled, recorder.finish(plan));
+      if (involvesManifests(plan)) await settleServiceObjects(operation, plan, next.generation);
     },
   );
 }

@@ -11,6 +11,8 @@
  * 5. Wait for the soak time and the metric gate, and until the old instances have no connections.
  * 6. Commit point: stop and delete the old generations, and record the revision.
  *
+ * For a service from manifests, their other objects are validated and applied first. Undo: apply the former ones.
+ *
  * If no instance has to be replaced, `updateServiceInPlace` scales the running generation instead. `steps.ts` links each step
  * that has an undo to its resource handler.
  */
@@ -32,6 +34,7 @@ import { inParallel } from '../runtime/parallel.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServiceEntry, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
+import { deliverAndValidateManifests, involvesManifests } from './manifests.ts';
 
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, async (operation, input) => {
@@ -61,6 +64,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
       };
     const plan = await makePlan(operation, 'RollingServiceUpdate', { ...input, running });
     await obtainPlanApproval(operation, plan.hash, what);
+    if (involvesManifests(plan)) await deliverAndValidateManifests(operation, plan);
     return isRoll(plan)
       ? rollService(operation, plan, found, recorder)
       : updateServiceInPlace(operation, plan, found, recorder);
@@ -108,7 +112,7 @@ function correctionOf(recorded: RecordedService, found: ServiceDescription): Ser
 export function assertNoAutoscalers(service: string, { autoscalers }: ServiceDescription): void {
   if (autoscalers.length === 0) return;
   throw ApplicationFailure.nonRetryable(
-    `Cannot roll "${service}": HorizontalPodAutoscaler ${autoscalers.map((name) => `"${name}"`).join(', ')} scales its instances; remove it and set num_instances`,
+    `Cannot roll "${service}": HorizontalPodAutoscaler ${autoscalers.map((name) => `"${name}"`).join(', ')} scales its instances; remove it and set num_instances, or add it to the manifests of a service with "from"`,
     'GateFailed',
   );
 }

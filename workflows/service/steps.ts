@@ -20,7 +20,6 @@ import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts'
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 
-const budgetStep = (service: string) => `services/${service}/budget`;
 /** Appends the stage number to a step id, so that a roll in several stages has a separate step for each. */
 const inMove = (step: string, move: number | undefined) => (move === undefined ? step : `${step}-${move}`);
 const generationStep = (service: string, generation: number) => `services/${service}/g${generation}`;
@@ -53,19 +52,12 @@ export const servicePlacementSteps = ({
  * @param kept how many old instances must be registered before a rollback removes the new ones
  */
 export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): PlannedStep[] {
-  const { service, object, next, budget, definition, definedAs, drainSeconds } = plan;
+  const { service, object, next, definition, definedAs, drainSeconds } = plan;
   const { generation, version, first, count } = next;
   const name = `${plan.zone}-${service}`;
   const isDefinitionUnchanged = isEqualJson(definition, definedAs);
   return [
-    {
-      step: budgetStep(service),
-      kind: 'disruption-budget',
-      name,
-      summary: `setting the disruption budget of ${service} to ${budget.during} available`,
-      plan: { service, minAvailable: budget.during },
-      undoneLast: true,
-    },
+    ...budgetSteps(plan),
     ...servicePlacementSteps(plan),
     {
       step: generationStep(service, generation),
@@ -94,6 +86,21 @@ export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): Plan
         ]),
   ];
 }
+
+/** Manifests bring their own budget, if any. A pod that two budgets select cannot be evicted. */
+const budgetSteps = ({ zone, service, spec, budget }: RollPlan): PlannedStep[] =>
+  spec.from
+    ? []
+    : [
+        {
+          step: `services/${service}/budget`,
+          kind: 'disruption-budget',
+          name: `${zone}-${service}`,
+          summary: `setting the disruption budget of ${service} to ${budget.during} available`,
+          plan: { service, minAvailable: budget.during },
+          undoneLast: true,
+        },
+      ];
 
 const definitionStep = (
   name: string,

@@ -74,7 +74,7 @@ export class RollTraffic {
     const split = { ...this.#nextSplit(percent), countAs: this.guard.errors?.countAs };
     [this.#percent, this.#state] = [percent, 'forward'];
     await this.#operation.waitOrThrow['service.shift'](
-      { service, split, onto },
+      { service, split, onto, ...this.#withheld() },
       serviceWaitOptions(this.#plan, what),
     );
     this.shiftedAt = Date.now();
@@ -96,7 +96,7 @@ export class RollTraffic {
     try {
       await operation.asStep(step, async () => {
         await operation.undoStepsNow(this.#deregistrations, GO_BACK_MS);
-        await operation.mutateNonCancellable['service.shift']({ service, split }, step, {
+        await operation.mutateNonCancellable['service.shift']({ service, split, ...this.#withheld() }, step, {
           zone,
           giveUpMs: GO_BACK_MS,
         });
@@ -112,6 +112,10 @@ export class RollTraffic {
     this.#attempt += 1;
     await this.shift(this.#percent, count);
     await this.deregister(this.#deregistrations);
+  }
+
+  #withheld(): { readonly withheld?: number } {
+    return this.#plan.spec.from && this.areOldComplete ? { withheld: this.#plan.next.generation } : {};
   }
 
   #nextSplit(percent: number | undefined): TrafficSplit {

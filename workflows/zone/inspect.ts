@@ -9,9 +9,10 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { clusterProblems, type ClusterState, type ClusterStateOptions } from '../../domain/cluster.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { scheduleReadOnlyActivity, type ReadActivityResult } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
+import { serviceDeploymentSchema } from '../../domain/services/spec/deployment.ts';
 
 const nodeInput = z.strictObject({
   zone: z.string().min(1),
@@ -68,6 +69,20 @@ export async function inspectService(raw: unknown) {
   return scheduleReadOnlyActivity['service.instances'](
     { service },
     shortTimeouts(`describing ${service}`),
+    zone,
+  );
+}
+
+const deploymentsInput = zoneInput.extend({
+  deployments: z.array(serviceDeploymentSchema.pick({ name: true, namespace: true, template: true })),
+});
+
+/** Has the API server validate pod templates, for a plan. */
+export async function inspectPodTemplates(raw: unknown): Promise<ReadActivityResult<'manifests.checkPods'>> {
+  const { zone, deployments } = parse(deploymentsInput, raw, 'the input of LookAtPodTemplates');
+  return scheduleReadOnlyActivity['manifests.checkPods'](
+    { deployments },
+    shortTimeouts('validating pod templates'),
     zone,
   );
 }

@@ -93,8 +93,9 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   await runChildOperation(operation, create);
   // Registered only after the creation: if that failed because the name was taken, the zone is not ours to destroy.
   registerChildUndo(operation, create, destroy(input, to));
+  if (plan.objectsFirst) await copyObjects(operation, plan, bucket);
   const applied = await copyServices(operation, plan, bucket);
-  if (plan.carryObjects) await copyObjects(operation, plan, bucket);
+  if (plan.carryObjects && !plan.objectsFirst) await copyObjects(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
   if (patched(RECHECKS)) await copyServices(operation, plan, bucket, applied);
   if (patched(CARRIES_OVER))

@@ -1,6 +1,7 @@
 /** Reads, applies and deletes objects of any kind, including custom resources, like `kubectl apply --server-side`. */
 import { ApiException } from '@kubernetes/client-node';
 import { fetch } from 'undici';
+import { z } from 'zod';
 import { NotYet } from '../../../domain/errors.ts';
 import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
@@ -13,10 +14,7 @@ import { httpStatusOfKubernetesError, undefinedIf404 } from './errors.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from './client.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
 
-/** The field manager for server-side apply. */
-const MANAGER = 'zonewright';
 const DELAY_MS = 2_000;
-const STRICT = `fieldManager=${MANAGER}&fieldValidation=Strict`;
 const APPLY_PATCH = 'application/apply-patch+yaml';
 
 /** True for the status 500 with which server-side apply rejects an object that does not match its schema exactly. */
@@ -24,7 +22,7 @@ const isUntyped = (error: unknown): boolean =>
   httpStatusOfKubernetesError(error) === 500 &&
   (error as Error).message.includes('failed to create typed patch object');
 
-class UnknownKind extends NotYet {}
+export class UnknownKind extends NotYet {}
 
 interface ApiResourceList {
   readonly resources: readonly {
@@ -34,7 +32,21 @@ interface ApiResourceList {
   }[];
 }
 
-export function createKubernetesObjectClient(access: KubernetesAccess, signal: AbortSignal) {
+interface ObjectClientOptions {
+  /** The field manager for server-side apply. The default marks an object as one of the zone file. */
+  readonly manager?: string;
+  /** The API server validates each write, but stores nothing. */
+  readonly dryRun?: boolean;
+}
+
+export type KubernetesObjectClient = ReturnType<typeof createKubernetesObjectClient>;
+
+export function createKubernetesObjectClient(
+  access: KubernetesAccess,
+  signal: AbortSignal,
+  { manager = 'zonewright', dryRun = false }: ObjectClientOptions = {},
+) {
+  const strict = `fieldManager=${manager}&fieldValidation=Strict`;
   const groups = new Map<string, Promise<ApiResourceList>>();
   const send = async (
     method: 'GET' | 'PATCH' | 'POST' | 'DELETE',
@@ -42,8 +54,10 @@ export function createKubernetesObjectClient(access: KubernetesAccess, signal: A
     body?: object,
     contentType = 'application/json',
   ): Promise<unknown> => {
-    if (method !== 'GET') await assertMayMutate(`${method} ${path.split('?')[0]}`);
-    const response = await fetch(new URL(path, access.server), {
+    const url = new URL(path, access.server);
+    if (method !== 'GET' && dryRun) url.searchParams.set('dryRun', 'All');
+    else if (method !== 'GET') await assertMayMutate(`${method} ${path.split('?')[0]}`);
+    const response = await fetch(url, {
       method,
       signal,
       dispatcher: apiServerConnectionPool(access),
@@ -78,7 +92,7 @@ export function createKubernetesObjectClient(access: KubernetesAccess, signal: A
   /** @returns false if the object exists already */
   const create = async (path: string, object: KubernetesObject): Promise<boolean> => {
     try {
-      await send('POST', `${path.slice(0, path.lastIndexOf('/'))}?${STRICT}`, object);
+      await send('POST', `${path.slice(0, path.lastIndexOf('/'))}?${strict}`, object);
       return true;
     } catch (error) {
       if (httpStatusOfKubernetesError(error) === 409 && (error as Error).message.includes('AlreadyExists'))
@@ -88,13 +102,13 @@ export function createKubernetesObjectClient(access: KubernetesAccess, signal: A
   };
   const apply = async (path: string, object: KubernetesObject): Promise<void> => {
     try {
-      await send('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object, APPLY_PATCH);
+      await send('PATCH', `${path}?fieldManager=${manager}&force=true`, object, APPLY_PATCH);
     } catch (error) {
       if (!isUntyped(error)) throw error;
       // Fall back to create or merge patch. Like plain `kubectl apply`, they accept some objects that server-side apply
       // rejects (such as one that sets a variable twice), and return a non-retryable error for the really invalid ones.
       if (!(await create(path, object)))
-        await send('PATCH', `${path}?${STRICT}`, object, 'application/merge-patch+json');
+        await send('PATCH', `${path}?${strict}`, object, 'application/merge-patch+json');
     }
   };
   const writing =
@@ -123,6 +137,9 @@ export function createKubernetesObjectClient(access: KubernetesAccess, signal: A
     /** Creates an object. An existing one is left unchanged. */
     create: writing(create),
 
+    patch: async (ref: ObjectRef, body: object): Promise<unknown> =>
+      send('PATCH', `${await pathOf(ref)}?${strict}`, body, 'application/merge-patch+json'),
+
     /** Deletes an object and its dependents. @returns whether the object is gone yet */
     remove: async (ref: ObjectRef): Promise<boolean> => {
       try {
@@ -135,4 +152,25 @@ export function createKubernetesObjectClient(access: KubernetesAccess, signal: A
       }
     },
   };
+}
+
+const statusSchema = z.object({
+  reason: z.string().optional(),
+  details: z.object({ causes: z.array(z.object({ field: z.string().optional() })).optional() }).optional(),
+});
+
+/** Reduces an API error to its status, reason and field names, because the message may quote a Secret's content. */
+export function withoutContent(error: unknown): unknown {
+  if (!(error instanceof ApiException)) return error;
+  let status: z.output<typeof statusSchema> = {};
+  try {
+    status = statusSchema.parse(JSON.parse(String(error.body)));
+  } catch {
+    // Not a Status object: only the HTTP status is known.
+  }
+  const fields = status.details?.causes?.flatMap(({ field }) => field || []) ?? [];
+  const where = fields.length === 0 ? '' : ` in ${fields.join(', ')}`;
+  const message = `the API server returned ${error.code} ${status.reason ?? 'Failure'}${where}. Its message may quote a secret and is withheld; "kubectl apply --dry-run=server" shows it`;
+  const body = JSON.stringify({ kind: 'Status', code: error.code, reason: status.reason, message });
+  return new ApiException(error.code, message, body, {});
 }

@@ -1,5 +1,15 @@
-import type { CoreV1Api, CoreV1Event, V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
-import { SERVICE_LABEL, DEREGISTERED_ANNOTATION } from '../../../domain/discovery/values.ts';
+import type {
+  CoreV1Api,
+  CoreV1Event,
+  V1Pod,
+  V1PodDisruptionBudget,
+  V1PodList,
+} from '@kubernetes/client-node';
+import {
+  SERVICE_LABEL,
+  DEREGISTERED_ANNOTATION,
+  SERVING_PORT_ANNOTATION,
+} from '../../../domain/discovery/values.ts';
 import { allPages } from '../../../domain/pagination.ts';
 import { whyPodIsNotReady, type PodStatusView } from '../../../domain/failures/pod.ts';
 import { SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
@@ -10,12 +20,30 @@ import type {
 import type { PodView } from '../../../domain/zone/kubernetes/pods.ts';
 import { undefinedIf404 } from './errors.ts';
 import type { connectKubernetes } from './client.ts';
+import {
+  isInServiceNamespace,
+  NAMESPACE_LABEL,
+} from '../../../domain/services/kubernetes/namespace-marker.ts';
 
 export type KubernetesApis = ReturnType<typeof connectKubernetes>;
 
 /** All pods that are bound to a node. */
 export const listPodsOnNode = async ({ core }: KubernetesApis, node: string): Promise<readonly V1Pod[]> =>
-  (await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` })).items;
+  withoutFalseClaims(core, await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` }));
+
+/** Removes the annotation by which `summarizePod` knows an instance outside `default` from the pods that only copied it. */
+async function withoutFalseClaims(core: CoreV1Api, { items }: V1PodList): Promise<V1Pod[]> {
+  const claiming = items.filter(({ metadata }) => metadata?.annotations?.[SERVING_PORT_ANNOTATION]);
+  if (claiming.length === 0) return items;
+  const markers = await core.listNamespacedService({
+    namespace: SERVICES_NAMESPACE,
+    labelSelector: NAMESPACE_LABEL,
+  });
+  for (const pod of claiming)
+    if (!isInServiceNamespace(pod, markers.items))
+      delete pod.metadata?.annotations?.[SERVING_PORT_ANNOTATION];
+  return items;
+}
 
 /** Page size for listing pods. The zone's Temporal worker has too little memory for all full pod objects at once. */
 const PAGE_SIZE = 250;
@@ -37,7 +65,7 @@ export async function podsByNode(
 
 /** Lists the pods of all services. */
 export const listServicePods = async ({ core }: KubernetesApis): Promise<readonly V1Pod[]> =>
-  (await core.listPodForAllNamespaces({ labelSelector: SERVICE_LABEL })).items;
+  withoutFalseClaims(core, await core.listPodForAllNamespaces({ labelSelector: SERVICE_LABEL }));
 
 export const listDisruptionBudgets = async ({
   policy,
@@ -63,7 +91,10 @@ export function summarizePod({ metadata, spec, status }: V1Pod): PodView {
   const { annotations = {}, labels = {}, deletionTimestamp } = metadata ?? {};
   const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true)?.kind;
   // A pod elsewhere may have copied the labels, but no router sends it traffic and the border may not annotate it.
-  const service = metadata?.namespace === SERVICES_NAMESPACE ? labels[SERVICE_LABEL] : undefined;
+  const service =
+    metadata?.namespace === SERVICES_NAMESPACE || SERVING_PORT_ANNOTATION in annotations
+      ? labels[SERVICE_LABEL]
+      : undefined;
   return {
     pod: `${metadata?.namespace}/${metadata?.name}`,
     uid: metadata?.uid ?? '',

@@ -98,7 +98,7 @@ async function serviceLogs(
   if (gone) return showStoredLogs(output, await findZone(name), { service, instance }, options);
   const { zone, recorded } = await readZoneState(loadContext(), name);
   const { spec } = requireService(recorded, service, zone);
-  if (spec.containers.length === 0)
+  if (!spec.from && spec.containers.length === 0)
     throw new ClientError('usage', `Cannot read container logs of "${service}": it runs as a systemd unit`, {
       expectation: `"zonewright node logs ${zone} <node> --unit '${service}@*'"`,
     });
@@ -108,7 +108,7 @@ async function serviceLogs(
       streamInstanceLogs(
         { address, entry },
         service,
-        options,
+        { ...options, namespace: spec.from?.namespace },
         { line: (line) => void (matches.test(line.text) && onLine(line)), problem },
         signal,
       ),

@@ -28,8 +28,19 @@ const withRollOptions = (command: CliCommand): CliCommand =>
       asText(parseDuration),
     );
 
+const NAMESPACE_OPTION = [
+  '--namespace <name>',
+  'namespace of the objects in manifests that name none (default: default)',
+] as const;
+
 const withApplyOptions = (command: CliCommand): CliCommand =>
-  withRollOptions(command.argument('<file>', 'services file'))
+  withRollOptions(
+    command.argument(
+      '<file>',
+      'services file, or a file or folder of Kubernetes manifests; "-" reads the standard input',
+    ),
+  )
+    .option(...NAMESPACE_OPTION)
     .option('--zone <zone>', 'zone name (default: the only active zone)')
     .option('--only <service...>', 'change only these services')
     .option('--prune', 'also remove services that are not in the file');
@@ -78,7 +89,11 @@ export function addServiceCommands(program: CliCommand): void {
         '--image <image...>',
         'new container image; use <container>=<image> if the service has several containers',
       )
-      .option('--file <file>', "read the service's new definition from this services file")
+      .option(
+        '--file <file>',
+        "read the service's new definition from this services file, or these manifests",
+      )
+      .option(...NAMESPACE_OPTION)
       .description('roll a service to a new version without dropping requests')
       .example('service roll zone03 web --image nginx:1.29 --batch 25%')
       .example('service roll zone03 web --file services.yml'),

@@ -117,7 +117,7 @@ const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService
   service,
   instances: recorded.generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
   version: recorded.version,
-  images: recorded.spec.containers.map(({ image }) => image),
+  images: (recorded.spec.from?.template.spec ?? recorded.spec).containers.map(({ image }) => image),
   changedAt: recorded.at,
   operation: recorded.operation,
 });

@@ -10,6 +10,7 @@ import { formatTable } from '../../../planning/text/table.ts';
 import { queryServiceInstances } from '../../../planning/zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import type { Output } from '../../terminal/output.ts';
+import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
@@ -72,11 +73,11 @@ function serviceText({ service, domain, recorded, urls, instances }: ServiceDeta
           ),
           '',
         ]),
-    spec.containers.length === 0
+    serviceContainersOf(spec).length === 0
       ? `systemd unit ${service}@.service in the machine image, port ${definition.port}`
       : formatTable(
           ['container', 'image', 'port'],
-          spec.containers.map(({ name, image, port }) => [name, image, String(port ?? '')]),
+          serviceContainersOf(spec).map(({ name, image, port }) => [name, image, String(port ?? '')]),
         ),
   ].join('\n');
 }

@@ -16,6 +16,7 @@ import type { DockerPodSettings } from './docker-settings.ts';
 import { systemdServicePauseContainer, unitPort } from './unit.ts';
 import { containerArgs, variableReferenceNotes } from '../spec/values.ts';
 import type { ProxySettings } from '../../discovery/values.ts';
+import type { PodTemplate } from '../spec/deployment.ts';
 
 /** `/definitions/<service>` in the discovery etcd: how a service is routed, apart from its instances. */
 export interface ServiceDefinition {
@@ -42,7 +43,8 @@ export interface ServiceDefinition {
 
 /** The readiness check of an instance. */
 export interface HealthCheck {
-  readonly type: 'http' | 'tcp';
+  /** With `none`, only the pod's own probes count. */
+  readonly type: 'http' | 'tcp' | 'none';
   /** The check uses HTTPS. */
   readonly secure?: true;
   readonly port: number;
@@ -77,6 +79,8 @@ export interface ServicePodSettings {
   readonly docker?: DockerPodSettings;
   /** Set if routers keep an instance that fails its health check. */
   readonly static?: true;
+  /** The user's own pod template, in place of `containers`. */
+  readonly template?: PodTemplate;
 }
 
 /**
@@ -85,6 +89,7 @@ export interface ServicePodSettings {
  * @throws {InvalidInput} if the service has no port, which file validation also refuses
  */
 export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
+  if (spec.from) return podSettingsOfTemplate(spec, spec.from.template);
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
   const { containers: translated, pod } = translateDockerOptions(spec);
   const containers: readonly TranslatedContainer[] =
@@ -118,6 +123,39 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
     ...(hasStaticEndpoints(spec) ? { static: true } : {}),
   };
 }
+
+/** A registration needs a port, so a pod without one is registered with that of the discard protocol. */
+const NO_PORT = 9;
+
+function podSettingsOfTemplate(spec: ServiceSpec, template: PodTemplate): ServicePodSettings {
+  const published = spec.public_endpoints.find(({ scheme }) => scheme !== undefined);
+  const declared = template.spec.containers
+    .flatMap(({ ports = [] }) => ports)
+    .find(({ protocol = 'TCP' }) => protocol === 'TCP');
+  const port = published?.port ?? declared?.containerPort ?? NO_PORT;
+  return {
+    template,
+    containers: [],
+    args: {},
+    ports: {},
+    serving: '',
+    port,
+    // A NetworkPolicy may keep the border out, which is a fault only if its router needs the pods.
+    health: { ...healthOf(undefined, port, false), type: published ? 'tcp' : 'none' },
+    ...(hasStaticEndpoints(spec) ? { static: true } : {}),
+  };
+}
+
+/** The containers of a service, without init containers. A systemd unit has none. */
+export const serviceContainersOf = ({
+  from,
+  containers,
+}: ServiceSpec): readonly Pick<Container, 'name' | 'image' | 'port'>[] =>
+  from?.template.spec.containers.map(({ name, image, ports }) => ({
+    name,
+    image,
+    port: ports?.[0]?.containerPort,
+  })) ?? containers;
 
 const containerSettingsOf = ({
   name,
@@ -224,7 +262,7 @@ export function serviceSpecWarnings(name: string, spec: ServiceSpec, asEarlierRe
       scheme === undefined,
       `public endpoint "${endpoint}" is https, by default or as it says, and is not published: the zone's file has no "https"; "scheme: http" publishes it in clear`,
     );
-  for (const { image } of spec.containers)
+  for (const { image } of serviceContainersOf(spec))
     noteIf(
       !/[@:][^/]*$/.test(image),
       `image "${image}" has neither tag nor digest: nodes may run different ones`,
@@ -236,6 +274,7 @@ export function serviceSpecWarnings(name: string, spec: ServiceSpec, asEarlierRe
     );
   for (const note of variableReferenceNotes(spec)) noteIf(true, note);
   if (asEarlierRelease) return notes;
+  for (const note of templateNotes(spec)) noteIf(true, note);
   for (const note of refusedDockerOptionNotes(spec)) noteIf(true, note);
   noteIf(
     !hasStaticEndpoints(spec) &&
@@ -243,4 +282,15 @@ export function serviceSpecWarnings(name: string, spec: ServiceSpec, asEarlierRe
     '"type: static" has no effect unless all public endpoints of the service have it',
   );
   return notes;
+}
+
+function templateNotes({ from, public_endpoints: endpoints }: ServiceSpec): string[] {
+  if (from === undefined) return [];
+  const { containers, hostname } = from.template.spec;
+  const getsTraffic = endpoints.length > 0 || from.objects.some(({ role }) => role === 'service');
+  const isProbed = containers.some((one) => one['readinessProbe'] ?? one['startupProbe']);
+  return [
+    ...(getsTraffic && !isProbed ? ['without a readiness probe, a pod gets requests before it listens'] : []),
+    ...(hostname === undefined ? [] : ['"hostname" has no effect: the host name of a pod is its own name']),
+  ];
 }

@@ -21,8 +21,15 @@ import type { Generation, RunningService } from '../state/record.ts';
 import type { RollOptions, RollPlan } from './roll.ts';
 import { serviceSpecWarnings } from '../kubernetes/shape.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
+import {
+  formerObjectsOf,
+  inStartOrder,
+  objectChangeLines,
+  withNominalCounts,
+  type FormerObjects,
+} from './manifests.ts';
 
-export interface ServiceRemoval {
+export interface ServiceRemoval extends FormerObjects {
   readonly service: string;
   readonly generations: readonly Generation[];
 }
@@ -51,6 +58,8 @@ export interface ApplyOutline {
   readonly adjustments: readonly string[];
   readonly unchanged: readonly string[];
   readonly gone: readonly string[];
+  /** The changed services that come, or came, from Kubernetes manifests, if any. */
+  readonly fromManifests?: readonly string[];
   readonly hash: string;
 }
 
@@ -62,7 +71,15 @@ export const summarizeApplyPlan = ({
   hash,
 }: ApplyPlan): ApplyOutline => {
   const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
-  return { rolls: names(rolls), adjustments: names(adjustments), unchanged, gone: names(gone), hash };
+  const fromManifests = names([...rolls, ...adjustments].filter(({ spec, former }) => spec.from ?? former));
+  return {
+    rolls: names(rolls),
+    adjustments: names(adjustments),
+    unchanged,
+    gone: names(gone),
+    hash,
+    ...(fromManifests.length > 0 && { fromManifests }),
+  };
 };
 
 /** Returns the names of the services that a plan changes. */
@@ -95,7 +112,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   const adjustments: InPlaceServiceChange[] = [];
   const unchanged: string[] = [];
   const named = Object.entries(services).filter(([service]) => isSelected(service));
-  for (const [service, spec] of named.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
+  for (const [service, spec] of inStartOrder(named)) {
     const wanted = buildChangeRequest(zoneState, { service, spec, options }, running[service]);
     const change = planServiceChange({ ...wanted, asEarlierRelease });
     if (change === undefined) unchanged.push(service);
@@ -108,7 +125,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
       ([service, { generations }]) =>
         isSelected(service) && generations.length > 0 && !named.some(([name]) => name === service),
     )
-    .map(([service, { generations }]) => ({ service, generations }))
+    .map(([service, { generations }]) => removalOf(service, generations, zoneState))
     .toSorted((a, b) => (a.service < b.service ? -1 : 1));
   const plan = {
     zone: zoneState.zone,
@@ -128,6 +145,16 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
+
+const removalOf = (
+  service: string,
+  generations: readonly Generation[],
+  { recorded }: ZoneState,
+): ServiceRemoval => ({
+  service,
+  generations: withNominalCounts(generations, recorded[service]?.spec),
+  ...formerObjectsOf(recorded[service]?.spec),
+});
 
 function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly ServiceChange[]): void {
   const claimsOf = (some: readonly ServiceChange[]) =>
@@ -183,9 +210,12 @@ export function formatServicesApplyPlan(plan: ApplyPlan, zoneState: ZoneState): 
   const lines = [
     ...[...rolls, ...adjustments].map((one) => serviceChangeText(one, zoneState.recorded[one.service]?.spec)),
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
-    ...gone.map(({ service, generations }) =>
+    ...gone.flatMap(({ service, generations, former }) =>
       prune
-        ? `${service}: deregister, drain and stop ${generations.map((one) => formatServiceInstanceRange(service, one)).join(', ')}`
+        ? [
+            `${service}: deregister, drain and stop ${generations.map((one) => formatServiceInstanceRange(service, one)).join(', ')}`,
+            ...objectChangeLines(undefined, former).map((line) => `  ${line}`),
+          ]
         : `${service}: is running but is not in the file; --prune stops it`,
     ),
     ...Object.values(notes)

@@ -54,7 +54,7 @@ let later: readonly string[] | undefined;
 
 /** Whether an attribute needs every router of the zone, also those on worker nodes, to be of release 0.4.0 or later. */
 export const needsCurrentRouters = (path: string): boolean =>
-  /^router\.|^strategy\.(canary\.traffic_percent|error_threshold|keep_old_instances)$/.test(path);
+  /^from$|^router\.|^strategy\.(canary\.traffic_percent|error_threshold|keep_old_instances)$/.test(path);
 
 /** The values at an attribute path. A new attribute must have no default, or every service would seem to use it. */
 function givenAt(
@@ -87,7 +87,7 @@ export function assertBorderSupportsService(
   const grpc = givenAt(spec, ['public_endpoints', 'scheme'], service).filter(({ value }) => value === 'grpc');
   const issues = borderVersionDependentAttributes()
     .filter((path) => !known.includes(path))
-    .flatMap((path) => givenAt(spec, path.split('.'), service))
+    .flatMap((path) => givenAt({ ...spec, from: spec.from?.name }, path.split('.'), service))
     .concat(known.includes('router.http2') ? [] : grpc)
     .map((one) => ({ ...one, expected }));
   if (issues.length > 0) throw new InvalidInput(`services in ${zone}`, issues);

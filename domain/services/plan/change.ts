@@ -44,6 +44,14 @@ import {
 } from './roll.ts';
 import { cumulativeRollBatchSizes } from './rollout-settings.ts';
 import type { ZoneState } from './zone-state.ts';
+import { autoscalerOf } from '../spec/deployment.ts';
+import {
+  assertUsableNamespace,
+  formerObjectsOf,
+  objectChangeLines,
+  withNominalCounts,
+  type FormerObjects,
+} from './manifests.ts';
 
 /** The desired state of one service. */
 export interface DesiredService {
@@ -60,8 +68,6 @@ export const queuedChangeHash = (
 ): string => sha256Hex(canonicalJson({ queued: { zone, service, spec, options, restart } }));
 
 export interface ChangeRequest extends RollRequest {
-  /** The specification that was applied last, if it is known. */
-  readonly specified?: ServiceSpec | undefined;
   /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
   readonly known?: readonly string[] | undefined;
   /** Replace the instances even if they already have the right version. */
@@ -85,7 +91,7 @@ export const buildChangeRequest = (
   hostVolumes: zoneState.hostVolumes,
   hasServicesAuthority: zoneState.hasServicesAuthority,
   isMonitored: zoneState.isMonitored,
-  running: running?.generations ?? [],
+  running: withNominalCounts(running?.generations ?? [], zoneState.recorded[desired.service]?.spec),
   definedAs: running?.definition,
   known: running?.known,
   specified: zoneState.recorded[desired.service]?.spec,
@@ -94,7 +100,7 @@ export const buildChangeRequest = (
 });
 
 /** A change that keeps a service's instances, apart from scaling up or down. Plain JSON. */
-export interface InPlaceServiceChange {
+export interface InPlaceServiceChange extends FormerObjects {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -130,8 +136,11 @@ export function planServiceChange(request: ChangeRequest): ServiceChange | undef
   const { zone, service, spec, running, known, restart = false } = request;
   assertBorderSupportsService(zone, service, withDockerOptionsAsAttributes(spec), known);
   assertNoMachineImpersonation(service, spec, known);
+  assertUsableNamespace(service, spec, request.specified);
+  // Only a roll can take over from an autoscaler, whose count the plan does not know.
+  const losesAutoscaler = autoscalerOf(request.specified?.from) && !autoscalerOf(spec.from);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
-  if (only === undefined || others.length > 0 || restart) return planRoll(request);
+  if (only === undefined || others.length > 0 || restart || losesAutoscaler) return planRoll(request);
   const kept = { ...request, asEarlierRelease: request.asEarlierRelease || hasPendingEffects(request) };
   const stays = matchesRunning(only, kept) && (!request.placedAt || placementFor(request, only));
   return stays ? adjustment(kept, only) : planRoll(request);
@@ -193,11 +202,12 @@ export function planServiceChangeOrThrow(request: ChangeRequest): ServiceChange 
 
 function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceChange | undefined {
   const { zone, service, spec, specified, definedAs, placedAt, options } = request;
-  const count = desiredInstanceCount(spec, request.workers);
+  const count = autoscalerOf(spec.from) ? runs.count : desiredInstanceCount(spec, request.workers);
   const placement = placementFor(request, runs);
   const batch = options.batch ?? spec.strategy?.batch;
   // Scaling down is allowed even if the zone could no longer start this service.
-  if (count > runs.count || count === 0) assertServiceCanRun(request);
+  if (count > runs.count || count === 0 || spec.from?.bundle !== specified?.from?.bundle)
+    assertServiceCanRun(request);
   const definition = routingDefinitionWithFqdns(service, specInEffect(request), request.domain);
   const isDefined =
     isEqualJson(definition, definedAs) ||
@@ -207,6 +217,7 @@ function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceCha
     zone,
     service,
     spec,
+    ...formerObjectsOf(specified),
     runs,
     count,
     definition,
@@ -288,7 +299,9 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
         ]
       : []),
     ...(placement === undefined ? [] : [`  nodes      ${placementNodesText(placement)}`]),
-    `  evictions  must leave ${minAvailable} serving`,
+    ...(spec.from
+      ? objectChangeLines(spec.from, change.former).map((line) => `  ${line}`)
+      : [`  evictions  must leave ${minAvailable} serving`]),
     ...differences,
   ].join('\n');
 }

@@ -15,7 +15,17 @@ export interface SpecDifference {
 type Fields = Readonly<Record<string, unknown>>;
 
 export const specDifferences = (before: ServiceSpec, after: ServiceSpec): SpecDifference[] =>
-  between('', before, after);
+  between('', compared(before), compared(after));
+
+/** Reduces each object of a service's manifests to its digest. */
+function compared({ from, ...spec }: ServiceSpec): Fields {
+  const objects = from?.objects.filter(({ role }) => role !== 'copy') ?? [];
+  return {
+    ...spec,
+    ...(from && { template: from.template }),
+    ...Object.fromEntries(objects.map(({ kind, name, digest }) => [`${kind} ${name}`, digest])),
+  };
+}
 
 function between(path: string, before: unknown, after: unknown): SpecDifference[] {
   if (isEqualJson(before, after)) return [];

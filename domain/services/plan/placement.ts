@@ -117,7 +117,7 @@ const nodesOf = (workers: readonly WorkerNode[]): Placement['nodes'] =>
 export const placementNodesText = ({ nodes }: Placement): string =>
   Object.keys(nodes)
     .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-    .join(', ');
+    .join(', ') || 'any node';
 
 /** A suffix that names the current nodes, if the planned placement differs. */
 export const formatPlacementChangeNote = (placement: Placement, before: Placement | undefined): string =>

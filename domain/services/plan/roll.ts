@@ -2,16 +2,12 @@ import { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import { isWithinFolders } from '../../zone/spec/host-paths.ts';
-import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
-import { parseMountTarget } from '../spec/attributes.ts';
 import {
   rolloutSettingsOf,
   rolloutSettingsText,
   assertMetricGateHasPrometheus,
   type RolloutSettings,
 } from './rollout-settings.ts';
-import { withDockerOptionsAsAttributes } from '../spec/docker-options.ts';
 import { specInEffect, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
 import { formatServiceCredential } from '../spec/credentials.ts';
 import { assertNoServiceCredentials } from '../kubernetes/node-mounts.ts';
@@ -34,8 +30,12 @@ import {
   serviceVersionOf,
   type ServiceDefinition,
   type ServicePodSettings,
+  serviceContainersOf,
 } from '../kubernetes/shape.ts';
 import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../spec/strategy.ts';
+import { assertZoneAllows, type ZoneRules } from './zone-rules.ts';
+import { autoscalerOf } from '../spec/deployment.ts';
+import { formerObjectsOf, objectChangeLines, type FormerObjects } from './manifests.ts';
 
 /** The options given when a roll is started. They override the service's `strategy`. */
 export const rollOptionsSchema = z.strictObject({
@@ -52,7 +52,7 @@ export const rollOptionsSchema = z.strictObject({
 });
 export type RollOptions = z.output<typeof rollOptionsSchema>;
 
-export interface RollRequest extends FormerlyIgnoredChoice {
+export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -67,10 +67,8 @@ export interface RollRequest extends FormerlyIgnoredChoice {
   /** The current placement, if it is known. */
   readonly placedAt?: Placement | undefined;
   readonly options: RollOptions;
-  /** The zone's rules for container images. */
-  readonly images?: ContainerImagePolicy | undefined;
-  /** The additional host paths that the zone allows. */
-  readonly hostVolumes?: readonly string[] | undefined;
+  /** The specification that was applied last, if it is known. */
+  readonly specified?: ServiceSpec | undefined;
   /** True if the zone has a services CA, which services with credentials need. */
   readonly hasServicesAuthority?: boolean | undefined;
   /** True if the zone has its own Prometheus, which metric gates use by default. */
@@ -78,7 +76,7 @@ export interface RollRequest extends FormerlyIgnoredChoice {
 }
 
 /** Everything about one roll, decided before anything changes. Plain JSON. */
-export interface RollPlan extends RolloutSettings {
+export interface RollPlan extends RolloutSettings, FormerObjects {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -113,7 +111,8 @@ export const desiredPlacement = (
 ): Placement =>
   placeService(service, workers, {
     group: spec.scheduling_group,
-    count: desiredInstanceCount(spec, workers),
+    // The scheduler places the pods of a user's template.
+    count: spec.from ? 0 : desiredInstanceCount(spec, workers),
   });
 
 /**
@@ -143,6 +142,7 @@ export function planRoll(request: RollRequest): RollPlan {
     zone,
     service,
     spec,
+    ...formerObjectsOf(request.specified),
     shape,
     old,
     next,
@@ -157,6 +157,16 @@ export function planRoll(request: RollRequest): RollPlan {
     options,
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
+}
+
+/** Fits a roll to the instances that an autoscaler has left. If one will scale the new version, that starts with as many. */
+export function resizeRoll(plan: RollPlan, running: readonly Generation[]): RollPlan {
+  const { service, spec, shape, options } = plan;
+  const old = generationsOf(running).filter(({ count }) => count > 0);
+  const count = Math.max(plan.next.count, ...(autoscalerOf(spec.from) ? old.map((one) => one.count) : []));
+  const next = { ...plan.next, first: highestInstanceNumber(running) + 1, count };
+  const settings = rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old });
+  return { ...plan, ...settings, old, next, object: statefulSet({ service, ...next, shape }) };
 }
 
 /** The highest instance number in use, or 0. */
@@ -180,10 +190,9 @@ export function routingDefinitionWithFqdns(
 
 /** @throws {InvalidInput} if the service has no node to run on, or uses something that the zone does not allow */
 export function assertServiceCanRun(request: RollRequest): void {
-  const { zone, service, spec, workers, images } = request;
+  const { zone, service, spec, workers } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
-  assertAllowedImages(service, spec, images);
-  assertAllowedMounts(service, specInEffect(request), request.hostVolumes);
+  assertZoneAllows(service, specInEffect(request), request);
   if (!hasServicesAuthority) assertNoServiceCredentials(zone, service, spec);
   assertSecretVersions(service, spec);
   if (!isMonitored) assertMetricGateHasPrometheus(service, spec.strategy);
@@ -206,7 +215,9 @@ export function formatRollPlan(plan: RollPlan): string {
     `${service}: ${old.length === 0 ? 'start' : `replace ${from} by`} ${formatServiceInstanceRange(service, next)} (${next.version})`,
     shape.unit
       ? `  unit       ${service}@.service of the machines' image`
-      : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
+      : `  images     ${serviceContainersOf(spec)
+          .map(({ image }) => image)
+          .join(', ')}`,
     `  nodes      ${placementNodesText(placement)}${formatPlacementChangeNote(placement, placedAt)}`,
     `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`,
     ...(shape.static
@@ -217,7 +228,12 @@ export function formatRollPlan(plan: RollPlan): string {
     ),
     ...formatSecretsForPlan(spec).map((line) => `  ${line}`),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
-    `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
+    ...objectChangeLines(spec.from, plan.former).map((line) => `  ${line}`),
+    ...(spec.from
+      ? []
+      : [
+          `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
+        ]),
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
   ].join('\n');
 }
@@ -241,49 +257,4 @@ function assertEnoughWorkers(
   const groups = [...new Set(workers.flatMap((worker) => worker.groups))].toSorted();
   const known = groups.length > 0 ? `one of ${groups.join(', ')}` : '"workers[].groups" of the zone file';
   refuse(group, `a group that has worker nodes: ${known}`);
-}
-
-/** Host paths that containers can read in every zone: programs, libraries, and the folders meant for services. */
-const READABLE = ['/srv', '/mnt', '/usr/bin', '/usr/lib', '/usr/lib64', '/usr/local', '/usr/share'];
-/** Host paths that containers can write in every zone. Elsewhere, root might execute or trust what they write. */
-const WRITABLE = ['/srv', '/mnt'];
-
-/**
- * Checks that a service's containers mount only host paths that the zone allows.
- *
- * @param hostVolumes additional folders that the zone file allows for reading and writing
- * @throws {InvalidInput} naming each volume that the zone does not allow, and the setting that would
- */
-function assertAllowedMounts(service: string, spec: ServiceSpec, hostVolumes: readonly string[] = []): void {
-  const issues = withDockerOptionsAsAttributes(spec).containers.flatMap(({ volumes }, index) =>
-    Object.entries(volumes).flatMap(([source, target]) => {
-      const { readOnly } = parseMountTarget(target);
-      const allowed = [...(readOnly ? READABLE : WRITABLE), ...hostVolumes];
-      if (isWithinFolders(source, allowed)) return [];
-      const expected = `a path in ${allowed.join(', ')}${readOnly ? '' : ' for ":rw"'}; "hostVolumes" in the zone's file allows others`;
-      const attribute = spec.containers[index]?.volumes[source] === undefined ? 'docker_options' : 'volumes';
-      return [{ path: `${service}.containers[${index}].${attribute}`, value: source, expected }];
-    }),
-  );
-  if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
-}
-
-/** @throws {InvalidInput} naming each image that the zone does not allow */
-function assertAllowedImages(
-  service: string,
-  { containers }: ServiceSpec,
-  rules: ContainerImagePolicy | undefined,
-): void {
-  const { from, digests = false } = rules ?? {};
-  const issues = containers.flatMap(({ image }, at) => {
-    const expected = [
-      ...(from === undefined || from.some((start) => image.startsWith(start))
-        ? []
-        : [`an image from ${from.join(', ')}`]),
-      ...(digests && !image.includes('@') ? ['an image with its digest: "…@sha256:…"'] : []),
-    ];
-    const path = `${service}.containers[${at}].image`;
-    return expected.length === 0 ? [] : [{ path, value: image, expected: expected.join(', ') }];
-  });
-  if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
 }

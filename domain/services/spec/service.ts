@@ -17,6 +17,7 @@ import { credentialSchema } from './credentials.ts';
 import { oauth2Client } from './oauth2.ts';
 import { serviceSecretSchema } from './secrets.ts';
 import { MAX_INSTANCES, instanceCountOrZeroSchema, strategySchema } from './strategy.ts';
+import { serviceDeploymentSchema, type ServiceDeployment } from './deployment.ts';
 
 const isCount = (value: unknown): boolean =>
   value === 'all' || (Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_INSTANCES);
@@ -42,7 +43,7 @@ const never = (why: string) =>
     .meta({ description: `Refused: ${why}.`, not: {} });
 
 const VOLUMES = 'a roll replaces instances with new ones, which cannot take over the volumes of the old ones';
-const SCALING = 'a roll needs a fixed number of instances; set num_instances';
+const SCALING = 'set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names';
 
 export const serviceSchema = z.strictObject({
   scheduling_group: schedulingGroupNameSchema
@@ -85,6 +86,17 @@ export const serviceSchema = z.strictObject({
     description:
       'The containers of each service instance. They run in one pod and share its address. Default: none, and the service runs as the systemd unit <service>@.service from the machine image.',
   }),
+  from: z
+    .custom<ServiceDeployment>((value) => serviceDeploymentSchema.safeParse(value).success, {
+      error: 'the path of Kubernetes manifests, in a services file that is read from disk',
+      abort: false,
+    })
+    .optional()
+    .meta({
+      type: 'string',
+      description:
+        'Instead of "containers": a file or folder of Kubernetes manifests, relative to this file. Its Deployment is rolled, and its other objects are applied. Default: none.',
+    }),
   health: healthCheckSpecSchema.optional().meta({
     description:
       'The readiness check that a service instance must pass to get traffic. Default: a TCP connection to the port that receives the traffic.',

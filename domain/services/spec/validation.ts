@@ -41,8 +41,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
   ...findInvalidContainerValues(spec),
   ...mountPointErrors(spec),
   ...endpoints(spec),
-  ...portErrors(spec),
-  ...httpsErrors(spec),
+  ...(spec.from ? deploymentErrors(spec) : [...portErrors(spec), ...httpsErrors(spec)]),
   ...credentials(spec),
   ...secretErrors(spec),
   ...gateAddress(spec),
@@ -54,6 +53,35 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
   ...(spec.health?.type === 'tcp' && spec.health.path !== undefined
     ? [{ path: ['health', 'path'], message: 'no value: a check of type tcp has no path' }]
     : []),
+];
+
+/** The keys that describe pods, and what takes their place in manifests. */
+const IN_MANIFESTS = {
+  containers: 'the pod template',
+  health: 'a readiness probe',
+  scheduling_group: 'a node selector',
+  one_per_node: 'pod anti-affinity',
+  min_available: 'a PodDisruptionBudget',
+  secrets: 'a Secret',
+  service_credentials: 'a Secret',
+  oauth2_clients: 'a Secret',
+} as const;
+
+const deploymentErrors = (spec: ServiceSpec): CrossFieldError[] => [
+  ...Object.entries(IN_MANIFESTS)
+    .filter(([key]) => [spec[key as keyof typeof IN_MANIFESTS] ?? []].flat().length > 0)
+    .map(([key, instead]) => ({
+      path: [key],
+      message: `no value beside "from": use ${instead} in the manifests`,
+    })),
+  ...spec.public_endpoints.flatMap(({ scheme = 'https' }, at) =>
+    scheme === 'https'
+      ? {
+          path: ['public_endpoints', at, 'scheme'],
+          message: '"http", "grpc" or "tcp": pods from manifests have no certificate that the routers trust',
+        }
+      : [],
+  ),
 ];
 
 function gateAddress({ strategy }: ServiceSpec): CrossFieldError[] {

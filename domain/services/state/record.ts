@@ -42,6 +42,8 @@ const recordedSchema = z.object({
   /** The credentials of older generations, whose instances may still be rescheduled or rolled back to. */
   formerCredentials: z.array(z.array(credentialSchema)).optional(),
   formerSecrets: z.array(serviceSecretSchema).optional(),
+  /** The manifests of the last committed version, which a backup must hold until the roll has ended. */
+  formerBundle: z.string().optional(),
   operation: z.string(),
   at: z.iso.datetime(),
 });

@@ -74,6 +74,22 @@ export const BORDER_RULES: readonly BorderRule[] = [
   },
 ];
 
+/** What a roll needs. It grants the border this in the namespace of a service from manifests. */
+export const SERVICE_NAMESPACE_RULES: readonly BorderRule[] = [
+  { group: '', resource: 'pods', verbs: ['watch', 'patch'] },
+  ...BORDER_RULES.filter(
+    ({ namespace, resource }) =>
+      namespace === SERVICES && ['events', 'statefulsets', 'horizontalpodautoscalers'].includes(resource),
+  ),
+];
+
+export const rbacPolicyRule = ({ group, resource, verbs, names }: BorderRule): object => ({
+  apiGroups: [group],
+  resources: [resource],
+  verbs,
+  resourceNames: names,
+});
+
 /** The paths that the border may read, besides those that are open to every user. */
 export const BORDER_URLS: readonly string[] = ['/metrics'];
 
@@ -88,6 +104,8 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'apis.removed',
   'cluster.bootstrap',
   'cluster.released',
+  'manifests.check',
+  'manifests.settle',
   'objects.apply',
   'objects.ofUsers',
   'objects.plan',
@@ -100,6 +118,8 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'resources.ready',
   'secrets.probe',
   'secrets.rewrite',
+  'service-objects.create',
+  'service-objects.delete',
 ];
 
 /** The type of the failure with which such an activity asks its workflow for that certificate. */

@@ -71,8 +71,10 @@ const CHANGES: readonly Change[] = [
   {
     release: '0.4.0',
     added: [
-      ...activityNamesForResourceKinds('service-traffic'),
-      ...names('service.retire service.shift service.watch'),
+      ...activityNamesForResourceKinds('service-objects service-traffic'),
+      ...names(
+        'manifests.check manifests.checkPods manifests.settle service.retire service.shift service.watch',
+      ),
     ],
   },
 ];

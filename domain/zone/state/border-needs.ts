@@ -46,6 +46,12 @@ const SHIFTING = [
   'service.shift',
   'service.watch',
 ];
+/** Called only for a service with `from`, which the border must say that it knows. */
+const APPLYING_MANIFESTS = [
+  ...activityNamesForResourceKinds('service-objects'),
+  'manifests.check',
+  'manifests.settle',
+];
 
 /**
  * What replacing a border needs: no required activities, because replacement is how old borders get upgraded.
@@ -87,8 +93,12 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   NodeRemove: { fenced: true, activities: REMOVING, optional: ['router.reconnect'] },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
-  RollingServiceUpdate: { fenced: true, activities: ROLLING, optional: SHIFTING },
-  ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'], optional: SHIFTING },
+  RollingServiceUpdate: { fenced: true, activities: ROLLING, optional: [...SHIFTING, ...APPLYING_MANIFESTS] },
+  ApplyServices: {
+    fenced: true,
+    activities: [...ROLLING, 'services.look'],
+    optional: [...SHIFTING, ...APPLYING_MANIFESTS],
+  },
   // These calls go to the new zone, whose image the plan checks.
   RecoverZone: { optional: ['services.answer', 'services.routed', 'cluster.made'] },
   RestoreObjects: { fenced: true, activities: ['objects.plan', 'objects.restore'] },

@@ -1,0 +1,61 @@
+/** Delivers the contents of services' manifests to a zone's borders. They may be secret, and so bypass Temporal. */
+import { Context } from '@temporalio/activity';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { serviceName } from '../../domain/services/spec/attributes.ts';
+import {
+  bundleKey,
+  bundlesDeliveryId,
+  MAX_BUNDLE_BYTES,
+  serviceObjectsSchema,
+} from '../../domain/services/spec/deployment.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { parseObjectJson, readObject } from '../cloud/store/objects.ts';
+import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { StoreSettings } from '../store/document-handler.ts';
+import { deliverToBorders } from './backup-key-mutations.ts';
+
+interface Delivery {
+  readonly zone: string;
+  readonly service: string;
+  readonly wanted?: string | undefined;
+  /** Only an undo needs this bundle, so its loss does not keep the service from being changed. */
+  readonly former?: string | undefined;
+}
+
+export const bundleMutations = (
+  clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
+  { bucket }: StoreSettings,
+) => ({
+  'manifests.deliver': asActivity(
+    'deliver the manifests',
+    async ({ zone, service, wanted, former }: Delivery): Promise<void> => {
+      const signal = Context.current().cancellationSignal;
+      const texts: string[] = [];
+      for (const digest of new Set([wanted ?? [], former ?? []].flat())) {
+        const name = {
+          bucket,
+          key: bundleKey(parse(serviceObjectsSchema.shape.bundle, digest, 'the bundle')),
+        };
+        const stored = await readObject(clients.s3, name, signal, 2 * MAX_BUNDLE_BYTES);
+        if (stored)
+          texts.push(
+            await decryptWithKmsDataKey(
+              clients.kms,
+              parseObjectJson(stored.text, name),
+              `${bucket}/${name.key}`,
+              signal,
+            ),
+          );
+        else if (digest === wanted)
+          throw new ZonewrightError(
+            'InvalidInput',
+            `Cannot read the manifests of "${service}": the zone store has no "${name.key}"; apply their file again`,
+          );
+      }
+      const id = bundlesDeliveryId(parse(serviceName, service, 'the service'));
+      await deliverToBorders(clients, bucket, zone, { id, text: JSON.stringify(texts) }, signal);
+    },
+  ),
+});

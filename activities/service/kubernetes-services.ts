@@ -1,0 +1,77 @@
+/**
+ * Keeps the requests that reach pods through Kubernetes Services. These follow a pod's `Ready` condition, which lags
+ * behind its registration, and kube-proxy does not report when it has caught up.
+ */
+import { NotYet } from '../../domain/errors.ts';
+import type { PodStatusView } from '../../domain/failures/pod.ts';
+import { instanceNumbers } from '../../domain/services/state/instances.ts';
+import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
+import {
+  listInstancePods,
+  setPodsDeregistered,
+  type ApiServerConnection,
+  type InstancePod,
+} from './instance-pods.ts';
+import type { ServiceInstanceRange } from './instances.ts';
+
+const DELAY_MS = 250;
+/** The time that kube-proxy and ingress controllers get to drop an endpoint. */
+const PROPAGATION_MS = 5_000;
+/** A pod that is still ready after this long has lost its kubelet or its node's agent. */
+const GIVE_UP_MS = 60_000;
+
+const readiness = (status: PodStatusView) => status.conditions?.find(({ type }) => type === 'Ready');
+const serves = ({ isUp, isLeaving, isWithdrawn }: InstancePod): boolean => isUp && !isLeaving && !isWithdrawn;
+const isEndpoint = (pod: InstancePod): boolean => serves(pod) && readiness(pod.status)?.status === 'True';
+
+const requireEndpoints =
+  (among: boolean) =>
+  async (connection: ApiServerConnection, instances: ServiceInstanceRange, wanted: number): Promise<void> => {
+    const [pods, numbers] = [
+      await listInstancePods(connection, instances.service),
+      instanceNumbers(instances),
+    ];
+    const { length } = pods.filter((pod) => isEndpoint(pod) && numbers.includes(pod.number) === among);
+    if (length < wanted)
+      throw new NotYet(
+        `waiting until ${wanted - length} more pods of "${instances.service}" are ready`,
+        DELAY_MS,
+      );
+  };
+
+/** @throws {NotYet} until so many of these instances are ready */
+export const requireInServices = requireEndpoints(true);
+/** @throws {NotYet} until so many pods besides these instances are ready */
+export const requireOthersInServices = requireEndpoints(false);
+
+/** Whether a deregistered pod may still get new connections through a Service. */
+export function mayBeInServices(status: PodStatusView): boolean {
+  const ready = readiness(status);
+  if (ready === undefined) return false;
+  if (ready.status === 'True') return activityAgeMs() < GIVE_UP_MS;
+  return Math.abs(temporalNow() - new Date(ready.lastTransitionTime ?? 0).getTime()) < PROPAGATION_MS;
+}
+
+/** @throws {NotYet} while one of these deregistered pods may still get new connections */
+export function requireOutOfServices(pods: readonly InstancePod[]): void {
+  const late = pods.find(({ status }) => mayBeInServices(status));
+  if (late) throw new NotYet(`waiting for Kubernetes Services to drop ${late.name}`, DELAY_MS);
+}
+
+/** Takes a generation out of its Services on behalf of an operation, unless no other pod serves. `null` puts it back. */
+export async function withholdFromServices(
+  connection: ApiServerConnection,
+  service: string,
+  generation: number,
+  operation: string | null,
+): Promise<void> {
+  const pods = await listInstancePods(connection, service);
+  const others = pods.filter((pod) => pod.generation !== generation);
+  if (operation !== null && !others.some(serves)) return;
+  if (operation !== null && !others.some(isEndpoint))
+    throw new NotYet(`waiting until an old pod of "${service}" is ready`, DELAY_MS);
+  const changing = pods.filter(
+    (pod) => pod.generation === generation && pod.isWithdrawn === (operation === null),
+  );
+  await setPodsDeregistered(connection, changing, operation);
+}

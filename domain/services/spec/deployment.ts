@@ -1,0 +1,125 @@
+/** A Deployment and the objects beside it, as a service's `from` holds them once the manifests have been read. */
+import { z } from 'zod';
+
+const strings = z.record(z.string(), z.string());
+
+const containerSchema = z.looseObject({
+  name: z.string(),
+  image: z.string(),
+  ports: z
+    .array(
+      z.looseObject({
+        containerPort: z.int(),
+        hostPort: z.int().optional(),
+        protocol: z.string().optional(),
+      }),
+    )
+    .optional(),
+  volumeMounts: z.array(z.looseObject({ name: z.string(), readOnly: z.boolean().optional() })).optional(),
+  securityContext: z
+    .looseObject({ capabilities: z.looseObject({ add: z.array(z.string()).optional() }).optional() })
+    .optional(),
+});
+
+/** Only the fields that zonewright reads. The API server validates the others. */
+export const podSpecSchema = z.looseObject({
+  containers: z.array(containerSchema).min(1),
+  initContainers: z.array(containerSchema).optional(),
+  volumes: z
+    .array(
+      z.looseObject({
+        name: z.string(),
+        hostPath: z.looseObject({ path: z.string() }).optional(),
+        image: z.looseObject({ reference: z.string() }).optional(),
+        persistentVolumeClaim: z.looseObject({ claimName: z.string() }).optional(),
+      }),
+    )
+    .optional(),
+  readinessGates: z.array(z.looseObject({})).optional(),
+  serviceAccountName: z.string().optional(),
+  subdomain: z.string().optional(),
+});
+export type PodSpec = z.output<typeof podSpecSchema>;
+
+export const podTemplateSchema = z.strictObject({
+  metadata: z.looseObject({ labels: strings, annotations: strings.optional() }),
+  spec: podSpecSchema,
+});
+export type PodTemplate = z.output<typeof podTemplateSchema>;
+
+export const containersOf = ({ containers, initContainers = [] }: PodSpec): PodSpec['containers'] => [
+  ...containers,
+  ...initContainers,
+];
+
+/** What the zone's rules for pods look at. */
+const podNeedsSchema = z.object({
+  images: z.array(z.string()),
+  hostPaths: z.array(z.object({ path: z.string(), readOnly: z.boolean() })),
+  /** The settings that give access to the whole node. */
+  privileges: z.array(z.string()),
+});
+export type PodNeeds = z.output<typeof podNeedsSchema>;
+
+/** An object without its content, which may be secret or large. */
+export const listedObjectSchema = z.object({
+  apiVersion: z.string(),
+  kind: z.string(),
+  name: z.string(),
+  /** Means nothing for a cluster-scoped kind. */
+  namespace: z.string(),
+  digest: z.string(),
+  /** `copy`: the pods' own version of a ConfigMap or Secret. `service` selects the pods, and `autoscaler` scales them. */
+  role: z.enum(['copy', 'service', 'autoscaler']).optional(),
+  /** Set if the object is never deleted, because it may hold data. */
+  keep: z.literal(true).optional(),
+  pods: podNeedsSchema.optional(),
+});
+export type ListedObject = z.output<typeof listedObjectSchema>;
+
+export const serviceObjectsSchema = z.object({
+  namespace: z.string(),
+  /** In the order in which they are applied. */
+  objects: z.array(listedObjectSchema),
+  /** The SHA-256 of the bundle, which has the objects' contents in the same order. */
+  bundle: z.string().regex(/^[0-9a-f]{64}$/),
+});
+export type ServiceObjects = z.output<typeof serviceObjectsSchema>;
+
+export const serviceDeploymentSchema = serviceObjectsSchema.extend({
+  name: z.string(),
+  template: podTemplateSchema,
+  /** The services whose Kubernetes Services its configuration names. They are applied first. */
+  after: z.array(z.string()),
+});
+export type ServiceDeployment = z.output<typeof serviceDeploymentSchema>;
+
+export const autoscalerOf = (from: ServiceObjects | undefined): ListedObject | undefined =>
+  from?.objects.find(({ role }) => role === 'autoscaler');
+
+type ObjectName = Pick<ListedObject, 'apiVersion' | 'kind' | 'name' | 'namespace'>;
+
+/** Identifies an object, whichever version of its API group it is written in. */
+export const objectKey = ({ apiVersion, kind, namespace, name }: ObjectName): string =>
+  [apiVersion.replace(/[^/]+$/, ''), kind, namespace, name].join(' ');
+
+export const findObject = <T extends ObjectName>(
+  from: { readonly objects: readonly T[] } | undefined,
+  wanted: ObjectName,
+): T | undefined => from?.objects.find((one) => objectKey(one) === objectKey(wanted));
+
+/** Bundles are sealed with KMS, and all zones share them. */
+export const BUNDLES_FOLDER = 'secrets/manifests/';
+export const bundleKey = (digest: string): string => `${BUNDLES_FOLDER}${digest}.sealed`;
+export const MAX_BUNDLE_BYTES = 8 * 2 ** 20;
+
+/** The id under which a border receives the bundles of a service. It is not a valid service name. */
+export const bundlesDeliveryId = (service: string): string => `manifests_${service}`;
+
+/** What is expected of a volume claim with this spec, if two generations cannot mount it at once. */
+export function unshareableClaimProblem(spec: unknown): string | undefined {
+  const modes = z.object({ accessModes: z.array(z.string()) }).safeParse(spec).data?.accessModes;
+  return modes?.every((mode) => mode.startsWith('ReadWriteOnce'))
+    ? `ReadWriteMany or ReadOnlyMany, because old and new pods run side by side during a roll and cannot share a ${modes[0]} volume`
+    : undefined;
+}

@@ -1,0 +1,39 @@
+import { randomBytes } from 'node:crypto';
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { readObjectText, writeTextIfUnchanged } from '../../connections/zone-store.ts';
+import { bundleKey, BUNDLES_FOLDER } from '../../domain/services/spec/deployment.ts';
+import { uploadSealed } from './resource-secrets.ts';
+
+/** Holds the contents of services' manifests from when they are read until the operation starts. */
+export class PendingBundles {
+  readonly #context: ZonewrightContext;
+  readonly #texts = new Map<string, string>();
+
+  constructor(context: ZonewrightContext) {
+    this.#context = context;
+  }
+
+  /** The zone store's random key for the digests of Secrets, created on first use. If it is lost, services roll once. */
+  digestKey(): Promise<string> {
+    const name = { bucket: this.#context.store.bucket, key: `${BUNDLES_FOLDER}digest-key` };
+    return withAws(this.#context, async (aws) => {
+      for (;;) {
+        const key = await readObjectText(aws, name.bucket, name.key);
+        if (key !== undefined) return key;
+        await writeTextIfUnchanged(aws, name, JSON.stringify(randomBytes(32).toString('hex')), undefined);
+      }
+    });
+  }
+
+  add(digest: string, text: string): void {
+    this.#texts.set(digest, text);
+  }
+
+  async upload(): Promise<void> {
+    for (const [digest, text] of this.#texts)
+      await withAws(this.#context, (aws) =>
+        uploadSealed(aws, this.#context.store.bucket, bundleKey(digest), text),
+      );
+  }
+}

@@ -1,0 +1,200 @@
+/** Divides the objects of an application among the services that roll its Deployments. */
+import { createHmac, hash } from 'node:crypto';
+import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
+import { MANAGED_BY_LABEL } from '../../../domain/services/kubernetes/objects.ts';
+import { podNeedsOf } from '../../../domain/services/plan/zone-rules.ts';
+import {
+  MAX_BUNDLE_BYTES,
+  podSpecSchema,
+  type ListedObject,
+  type PodTemplate,
+  type ServiceDeployment,
+} from '../../../domain/services/spec/deployment.ts';
+import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-resources.ts';
+import { isAnnotatedToKeep } from '../../../domain/zone/kubernetes/resource-secrets.ts';
+import { parseIn, refusal, type ManifestObject } from './read.ts';
+import { isUsedBy, mapAt, mapReferences, podSpecIn, selects, targets } from './references.ts';
+import { rolloutOf, type DeploymentRollout } from './rollout.ts';
+
+export interface ServiceFromManifests extends Omit<DeploymentRollout, 'template'> {
+  readonly from: ServiceDeployment;
+  /** The contents of its objects, with their Secrets. */
+  readonly bundle: string;
+}
+
+/** Applied in this order, before all other kinds. */
+const FIRST = [
+  'Namespace',
+  'CustomResourceDefinition',
+  'PriorityClass',
+  'ServiceAccount',
+  'Secret',
+  'ConfigMap',
+  'PersistentVolume',
+  'PersistentVolumeClaim',
+  'ClusterRole',
+  'Role',
+  'ClusterRoleBinding',
+  'RoleBinding',
+  'Service',
+];
+const rankOf = ({ object }: ManifestObject): number =>
+  FIRST.includes(object.kind) ? FIRST.indexOf(object.kind) : FIRST.length;
+
+const isConfiguration = ({ apiVersion, kind }: KubernetesObject): boolean =>
+  apiVersion === 'v1' && ['ConfigMap', 'Secret'].includes(kind);
+/** One without data is filled at run time, by the application or a controller. */
+const hasFixedData = (object: KubernetesObject): boolean =>
+  object['type'] !== 'kubernetes.io/service-account-token' &&
+  Object.values({ ...mapAt(object, 'data'), ...mapAt(object, 'binaryData') }).some((value) => value !== '');
+
+const BUILT_IN_GROUP =
+  /^(v1$|(apps|autoscaling|batch|policy|(admissionregistration|apiregistration|(gateway\.)?networking|rbac\.authorization|scheduling)\.k8s\.io)\/)/;
+const mayHoldData = (object: KubernetesObject): boolean =>
+  !BUILT_IN_GROUP.test(object.apiVersion) ||
+  /^(Namespace|PersistentVolume(Claim)?|StatefulSet)$/.test(object.kind) ||
+  (isConfiguration(object) && !hasFixedData(object));
+
+export class Application {
+  readonly #services: ReadonlyMap<string, ManifestObject>;
+  readonly #others: readonly ManifestObject[];
+  readonly #workloads: readonly ManifestObject[];
+  readonly #key: string | undefined;
+
+  /**
+   * @param services the Deployment of each service, which is among `objects`
+   * @param key for manifests with Secrets. It keeps a digest from confirming a guessed password.
+   */
+  constructor(
+    objects: readonly ManifestObject[],
+    services: ReadonlyMap<string, ManifestObject>,
+    key: string | undefined,
+  ) {
+    this.#services = services;
+    this.#others = objects.filter((one) => ![...services.values()].includes(one));
+    this.#workloads = objects.filter(({ object }) => podSpecIn(object));
+    this.#key = key;
+  }
+
+  /** @throws {InvalidInput} if the Deployment cannot be rolled */
+  serviceOf(deployment: ManifestObject): ServiceFromManifests {
+    const {
+      namespace,
+      object: {
+        metadata: { name },
+      },
+    } = deployment;
+    const own = this.#others.filter((one) => this.#belongsTo(deployment, one));
+    const beside = own.filter((one) => one.namespace === namespace);
+    const { template, ...rollout } = rolloutOf(deployment, beside);
+    const used = beside.filter(
+      ({ object }) => isConfiguration(object) && hasFixedData(object) && isUsedBy(deployment.object, object),
+    );
+    const copies = new Map(
+      used.map((one) => [`${one.object.kind} ${one.object.metadata.name}`, this.#copyOf(one)]),
+    );
+    const all = [...own, ...copies.values()].toSorted((a, b) => rankOf(a) - rankOf(b));
+    const objects = all.map(({ object }) => object);
+    const salt = this.#key && this.#keyedHash(objects);
+    const bundle = stringifyExactJson({ objects, salt });
+    if (Buffer.byteLength(bundle) > MAX_BUNDLE_BYTES)
+      throw refusal(
+        deployment,
+        'objects',
+        `${Buffer.byteLength(bundle)} bytes`,
+        `at most ${MAX_BUNDLE_BYTES / 2 ** 20} MiB beside one Deployment`,
+      );
+    const spec = mapReferences(
+      template.spec,
+      (kind, original) => copies.get(`${kind} ${original}`)?.object.metadata.name ?? original,
+    );
+    const from = {
+      name,
+      namespace,
+      template: { metadata: this.#withKeyedChecksums(template.metadata), spec },
+      objects: all.map((one) => this.#listed(one, own.includes(one) ? roleOf(one, deployment) : 'copy')),
+      bundle: hash('sha256', bundle),
+      after: this.#calledBy(deployment, used),
+    };
+    return { ...rollout, from, bundle };
+  }
+
+  /** An object that only the Deployments of other services need is theirs. All services share the rest. */
+  #belongsTo(deployment: ManifestObject, { object, namespace }: ManifestObject): boolean {
+    const users = this.#workloads.filter(
+      (one) =>
+        one.namespace === namespace &&
+        (isUsedBy(one.object, object) || selects(object, one.object) || targets(object, one.object)),
+    );
+    return users.length === 0 || users.some((one) => one === deployment || this.#others.includes(one));
+  }
+
+  /** Each version of the pods reads a copy of its own, so a new configuration never reaches the old ones. */
+  #copyOf(one: ManifestObject): ManifestObject {
+    const { apiVersion, kind, metadata, type, data, binaryData } = one.object;
+    const content = { apiVersion, kind, type, data, binaryData };
+    const digest = kind === 'Secret' ? this.#keyedHash(content) : hash('sha256', stringifyExactJson(content));
+    const name = `${metadata.name.slice(0, 240)}-${digest.slice(0, 10)}`;
+    return { ...one, object: { ...content, metadata: { name, labels: MANAGED_BY_LABEL } } };
+  }
+
+  #listed(one: ManifestObject, role: ListedObject['role']): ListedObject {
+    const { object, namespace } = one;
+    const pods = podSpecIn(object);
+    // A workload may have the checksum of a Secret.
+    const mayBeSecret = object.kind === 'Secret' || /checksum/i.test(stringifyExactJson(object));
+    return {
+      apiVersion: object.apiVersion,
+      kind: object.kind,
+      name: object.metadata.name,
+      namespace,
+      digest: (mayBeSecret ? this.#keyedHash(object) : hash('sha256', stringifyExactJson(object))).slice(
+        0,
+        12,
+      ),
+      ...(role && { role }),
+      ...((mayHoldData(object) || isAnnotatedToKeep(object)) && { keep: true }),
+      ...(pods !== undefined &&
+        BUILT_IN_GROUP.test(object.apiVersion) && {
+          pods: podNeedsOf(parseIn(one, podSpecSchema, pods)),
+        }),
+    };
+  }
+
+  /** Charts annotate pods with the plain hash of a Secret. */
+  #withKeyedChecksums(metadata: PodTemplate['metadata']): PodTemplate['metadata'] {
+    if (this.#key === undefined || metadata.annotations === undefined) return metadata;
+    const entries = Object.entries(metadata.annotations).map(([key, value]): [string, string] => [
+      key,
+      /checksum/i.test(key) ? this.#keyedHash(value) : value,
+    ]);
+    return { ...metadata, annotations: Object.fromEntries(entries) };
+  }
+
+  #calledBy(deployment: ManifestObject, configuration: readonly ManifestObject[]): string[] {
+    const values = configuration.flatMap(({ object }) =>
+      Object.values(mapAt(object, 'data')).map((value) =>
+        Buffer.from(String(value), object.kind === 'Secret' ? 'base64' : 'utf8').toString(),
+      ),
+    );
+    const words = new Set(
+      [stringifyExactJson(podSpecIn(deployment.object)), ...values].join(' ').split(/[^a-z0-9-]+/),
+    );
+    const named = this.#others.filter(({ object }) => words.has(object.metadata.name));
+    return [...this.#services].flatMap(([service, other]) =>
+      other !== deployment && named.some((one) => roleOf(one, other) === 'service') ? service : [],
+    );
+  }
+
+  #keyedHash(value: unknown): string {
+    return createHmac('sha256', this.#key ?? '')
+      .update(stringifyExactJson(value))
+      .digest('hex');
+  }
+}
+
+function roleOf({ object, namespace }: ManifestObject, deployment: ManifestObject): ListedObject['role'] {
+  if (namespace !== deployment.namespace) return undefined;
+  if (targets(object, deployment.object)) return 'autoscaler';
+  return object.kind === 'Service' && selects(object, deployment.object) ? 'service' : undefined;
+}
