@@ -1,4 +1,7 @@
-/** Builds the add-ons in `examples/add-ons.yaml`: their upstream `charts/`, and `images.tar` because tests have no registry. */
+/**
+ * Builds the add-ons in `examples/add-ons.yaml`: their upstream `charts/`, and `images.tar` because tests have no registry.
+ * metrics-server is a separate tool.
+ */
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { goPackage, goModuleCacheFolder } from './go-module.ts';
@@ -13,7 +16,6 @@ const VERSION = '1.36.2';
 
 /** Each program becomes the image `zonewright.dev/<name>:1`. */
 const PROGRAMS = {
-  'metrics-server': 'sigs.k8s.io/metrics-server/cmd/metrics-server',
   'cloud-controller': 'k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager',
   'aws-ebs-csi-driver': 'github.com/kubernetes-sigs/aws-ebs-csi-driver/cmd',
   'csi-provisioner': 'github.com/kubernetes-csi/external-provisioner/v6/cmd/csi-provisioner',
@@ -41,7 +43,6 @@ const IMAGES = {
   },
 };
 const CHARTS = [
-  'sigs.k8s.io/metrics-server@v0.9.0/charts/metrics-server',
   'k8s.io/cloud-provider-aws@v1.36.2/charts/aws-cloud-controller-manager',
   'github.com/kubernetes-sigs/aws-ebs-csi-driver@v1.63.0/charts/aws-ebs-csi-driver',
 ];

@@ -9,6 +9,14 @@ import { type BuildContext, type ToolPackage, PROGRESS_QUEUED } from './tool.ts'
 const limitBuilds = pLimit(1);
 /** The Go module shared by the programs that the sandbox needs at startup, so common dependencies compile once. */
 export const SANDBOX_GO_MODULE = 'sandbox';
+/** Nearly all that a Kubernetes program imports. The standard library, with its TLS and JSON code, stays optimized. */
+export const UNOPTIMIZED_LIBRARIES: readonly string[] = [
+  '...k8s.io/...',
+  'github.com/...',
+  'go.etcd.io/...',
+  'go.opentelemetry.io/...',
+  'google.golang.org/...',
+];
 
 export interface GoBuild {
   /** Output file → Go package. `./<name>` is our own `main` package, which omits unused features. */

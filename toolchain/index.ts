@@ -18,6 +18,7 @@ import { java } from './java.ts';
 import { rootFilesystemWithKernel } from './kernel-root.ts';
 import { kubernetesTools, SANDBOX_KUBERNETES } from './kubernetes.ts';
 import { maven } from './maven.ts';
+import { metricsServer } from './metrics-server.ts';
 import { ministack } from './ministack.ts';
 import { moto } from './moto.ts';
 import {
@@ -96,6 +97,7 @@ export const TOOLS = {
   skopeo,
   helm,
   'add-ons': addOns,
+  'metrics-server': metricsServer,
   'argo-rollouts': argoRollouts,
   packer,
 } as const satisfies Record<string, Tool>;
@@ -118,6 +120,7 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'chromium',
   'compose-spec',
   'docker-compose',
+  'metrics-server',
   'ministack',
   'packer',
   'podman',

@@ -12,7 +12,7 @@ export async function writeContainerImagesTar(
   folder: string,
   root: string,
   images: Readonly<Record<string, object>>,
-  context: BuildContext,
+  context: Pick<BuildContext, 'run'>,
 ): Promise<void> {
   const layer = join(folder, 'layer.tar');
   const plain = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];

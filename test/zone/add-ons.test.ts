@@ -15,7 +15,7 @@ import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 
-const skip = await skipWithout('add-ons', 'helm');
+const skip = await skipWithout('add-ons', 'metrics-server', 'helm');
 const PASSWORD = 'correct-horse-battery-staple';
 const LARGE_BYTES = 200_000;
 

@@ -6,11 +6,12 @@ import { parse } from 'yaml';
 import { renderChart } from '../../planning/zones/charts.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { InitialResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
-import { nsenterCommand, type Machine } from '../system/machines.ts';
+import type { Machine } from '../system/machines.ts';
 import { root, until } from '../system/cli.ts';
+import { pipeFileInto } from './container-images.ts';
+import { metricsServerChart } from './metrics-server.ts';
 import type { OwnZone } from './own-zone.ts';
 
 const env = [{ name: 'AWS_ENDPOINT_URL', value: `http://${AWS_SERVICE_ADDRESS}` }];
@@ -39,7 +40,7 @@ export async function sandboxAddOns(domain: string, folder: string): Promise<Ini
     },
   });
   return [
-    changed(metrics, { image: image('metrics-server') }),
+    changed({ ...metrics, chart: await metricsServerChart() }, { image: image('metrics-server') }),
     changed(cloud, { image: image('cloud-controller'), env }),
     await withoutResizer(driver, join(folder, 'ebs-csi.json')),
     dashboard,
@@ -65,11 +66,10 @@ done`;
 
 /** Imports the add-on images into a worker node as soon as it is up, because tests cannot reach a registry. */
 export async function importImages(zone: OwnZone, name: string): Promise<Machine> {
-  const images = await obtainToolByName('add-ons');
+  const archives = [await obtainToolByName('metrics-server'), await obtainToolByName('add-ons')];
   const tryImport = async () => {
     const worker = await zone.machine(name);
-    const command = nsenterCommand(worker, 'sh', '-c', IMPORT).flat();
-    await runHostCommand('sh', ['-c', 'exec "$@" <"$0"', images, ...command]);
+    for (const archive of archives) await pipeFileInto(worker, archive, 'sh', '-c', IMPORT);
     return worker;
   };
   return until(`${name} to have the images`, 1_200, tryImport, 3_000);
