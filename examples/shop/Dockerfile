@@ -1,0 +1,5 @@
+FROM node:24-bookworm-slim
+WORKDIR /app
+RUN npm install @aws-sdk/client-s3@3 postgres@3
+COPY shop.ts .
+ENTRYPOINT ["node", "shop.ts"]

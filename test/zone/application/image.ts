@@ -1,0 +1,37 @@
+/** Builds the image of the example application from this Node, because its Dockerfile needs a registry. */
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { runHostCommand } from '../../../sandbox/network/commands.ts';
+import { obtainToolByName } from '../../../toolchain/index.ts';
+import { writeContainerImagesTar } from '../../../toolchain/save-images.ts';
+import { root } from '../../system/cli.ts';
+import { importImageArchive } from '../container-images.ts';
+
+export const SHOP_IMAGE = 'registry.zonewright.test/shop:1';
+
+export async function importShopImage(zone) {
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-shop-'));
+  const [files, node] = [join(folder, 'root'), await obtainToolByName('node', { pinned: true })];
+  try {
+    await build({
+      entryPoints: [join(root, 'examples/shop/shop.ts')],
+      bundle: true,
+      platform: 'node',
+      outfile: join(files, 'shop.cjs'),
+    });
+    cpSync(node, join(files, 'bin/node'), { dereference: true });
+    for (const [library] of (await runHostCommand('ldd', [node])).matchAll(/\/\S+/g))
+      cpSync(library, join(files, library), { dereference: true });
+    await writeContainerImagesTar(
+      folder,
+      files,
+      { [SHOP_IMAGE]: { Entrypoint: ['node', '/shop.cjs'] } },
+      { run: runHostCommand },
+    );
+    await importImageArchive(zone, join(folder, 'images.tar'));
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
