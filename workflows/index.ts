@@ -31,6 +31,7 @@ export {
   inspectClusterAwsResources as LookAtClusterMade,
   inspectDiscovery as LookAtDiscovery,
   inspectZoneForAdoption as LookAtFoundZone,
+  inspectGenerations as LookAtGenerations,
   inspectZoneHealth as LookAtHealth,
   inspectZoneForWipe as LookAtLostZone,
   inspectNode as LookAtNode,

@@ -23,7 +23,7 @@ import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
 import { PendingBundles } from '../secrets/bundles.ts';
-import { checkManifestsInZone } from '../services/manifests/zone-checks.ts';
+import { checkManifestsInZone, withoutDeletedServices } from '../services/manifests/zone-checks.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -106,7 +106,13 @@ async function requestApply(
   const options = parseRollFlags(flags);
   const { zone, environment } = zoneState;
   const { bucket } = context.store;
-  const plan = planApply({ ground: zoneState, services, running: zoneState.recorded, options, prune, only });
+  const plan = planApply({
+    ...(await withoutDeletedServices(sources, zoneState, services)),
+    services,
+    options,
+    prune,
+    only,
+  });
   const gone = plan.gone.map(({ service }) => service);
   const left = prune ? [] : gone;
   const changes = changedServices(summarizeApplyPlan(plan), prune);

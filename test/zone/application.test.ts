@@ -163,6 +163,12 @@ suite('an application written as ordinary manifests', { skip }, () => {
     assert.match(await answer(), /^Later/);
   });
 
+  test('"service apply" brings it back after its namespace was deleted', async () => {
+    await kubectl(border, 'delete', 'namespace', 'shop', '--timeout=120s');
+    await good(...apply({ GREETING: 'Later' }));
+    assert.match(await answer(), /^Later/);
+  });
+
   test('"service rm" leaves only its namespace', async () => {
     await good('service', 'rm', zone.name, 'shop', '--yes', '--on-failure', 'keep');
     assert.equal(await inShop('get', 'statefulsets,pods,services,secrets,hpa,rolebindings', '-o=name'), '');

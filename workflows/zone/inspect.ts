@@ -73,6 +73,20 @@ export async function inspectService(raw: unknown) {
   );
 }
 
+/** Describes the generations of services, for a plan. */
+export async function inspectGenerations(raw: unknown): Promise<ReadActivityResult<'services.look'>> {
+  const { zone, services } = parse(
+    zoneInput.extend({ services: z.array(z.string()) }),
+    raw,
+    'the input of LookAtGenerations',
+  );
+  return scheduleReadOnlyActivity['services.look'](
+    { services },
+    shortTimeouts('describing the services'),
+    zone,
+  );
+}
+
 const deploymentsInput = zoneInput.extend({
   deployments: z.array(serviceDeploymentSchema.pick({ name: true, namespace: true, template: true })),
 });
