@@ -152,7 +152,9 @@ function drillServices(
   const whyLeftOut = ({
     oauth2_clients: clients = [],
     scheduling_group: group,
+    from,
   }: ServiceSpec): string | undefined => {
+    if (from) return 'applying its manifests would undo the isolation of their objects';
     if (clients.length > 0) return 'it would register OAuth 2.0 clients with the real provider';
     const isOnlyOnHosts =
       hosts && group !== undefined && !workers.some(({ groups }) => groups.includes(group));

@@ -35,6 +35,7 @@ import {
 } from './recovery-fixture.ts';
 import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { GENESIS, HOSTS } from './genesis-fixtures.ts';
+import { deployment, read } from '../services/manifest-fixtures.ts';
 
 const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
 const HTTP = { public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }] };
@@ -264,11 +265,12 @@ suite('a drill', () => {
       },
       legacy: { scheduling_group: 'rack' },
       portal: { oauth2_clients: [{ name: 'portal', version: OLD }] },
+      ...(await read([deployment('shop')])),
       web: WITH_SIGN_IN,
     };
     const hosts = { cidr: '192.168.7.0/24' };
     const { outline, services: started } = await drill(documentsOf(services, { ...PRODUCTION, hosts }));
-    assert.deepEqual(Object.keys(outline.leftOut), ['legacy', 'portal']);
+    assert.deepEqual(Object.keys(outline.leftOut), ['legacy', 'portal', 'shop']);
     assert.deepEqual(
       outline.services.filter(({ request }) => request).map(({ service }) => service),
       ['api', 'web'],
