@@ -3,18 +3,14 @@ import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { serviceName } from '../../domain/services/spec/attributes.ts';
-import {
-  bundleKey,
-  bundlesDeliveryId,
-  MAX_BUNDLE_BYTES,
-  serviceObjectsSchema,
-} from '../../domain/services/spec/deployment.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { parseObjectJson, readObject } from '../cloud/store/objects.ts';
 import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 import { deliverToBorders } from './backup-key-mutations.ts';
+import { bundleKey, bundlesDeliveryId, MAX_BUNDLE_BYTES } from '../../domain/services/spec/deployment.ts';
+import { serviceObjectsSchema } from '../../domain/resources/service-objects.ts';
 
 interface Delivery {
   readonly zone: string;

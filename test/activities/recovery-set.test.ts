@@ -61,7 +61,7 @@ import { secretKey, storedSecretSchema } from '../../domain/services/state/secre
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
-import { backupKeyReader } from '../../workers/backup-keys.ts';
+import { backupKeyReader, deliveryReader } from '../../workers/backup-keys.ts';
 import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startApiServer, type TestApiServer } from './api-server-fixture.ts';
@@ -69,6 +69,12 @@ import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { recordServices } from './known-machine.ts';
 import { handlerRunner, inActivity, uniqueOwner } from './run-handler.ts';
+import { application, read as readManifests } from '../services/manifest-fixtures.ts';
+import { bundleMutations } from '../../activities/pki/bundle-mutations.ts';
+import { uploadSealed } from '../../planning/secrets/resource-secrets.ts';
+import { bundleKey } from '../../domain/services/spec/deployment.ts';
+import { readBundle } from '../../activities/service/manifests/bundles.ts';
+import { sharedDocuments } from '../../domain/backups/import-documents.ts';
 
 const [bucket, zone] = ['recovery-sets', 'zone03'];
 const { signal } = new AbortController();
@@ -84,6 +90,7 @@ let live: TestApiServer;
 let aws: WorkerAwsClients;
 let pki: WorkerAwsClients;
 let borders: BackupAccess[];
+const deliveries = [];
 let keyPem: string;
 let good: SnapshotRecord;
 
@@ -153,6 +160,7 @@ async function createBorder(instanceId: string) {
   const step = `machines/${instanceId}/certificates`;
   const ref = { id: keys.certificates };
   const entry: ManifestEntry = { step, kind: 'machine-certificates', owner: uniqueOwner(step), plan, ref };
+  deliveries.push(deliveryReader(async () => ({ keys, get: read }), keyFile));
   return { entry, readKey: backupKeyReader(async () => ({ keys, get: read }), keyFile) };
 }
 
@@ -515,4 +523,31 @@ suite('a zone in trouble', () => {
       /Cannot read the backup .*its SHA-256 is/,
     );
   });
+});
+
+test('the manifests of a service reach a border sealed, and a backup holds them', async () => {
+  const texts = new Map();
+  const {
+    web: { from },
+  } = await readManifests(application('web', { password: PASSWORD }), { texts });
+  const send = () =>
+    inActivity(() =>
+      bundleMutations(pki, { bucket })['manifests.deliver']({ zone, service: 'web', wanted: from.bundle }),
+    );
+  await assert.rejects(send(), /apply their file again/);
+  await uploadSealed(cloud.clients, bucket, bundleKey(from.bundle), texts.get(from.bundle));
+  await send();
+  const objects = await readBundle({ readDelivered: deliveries[0] }, 'web', from);
+  assert.equal(atob(objects[0].content.data.password), PASSWORD);
+  await assert.rejects(
+    readBundle({ readDelivered: deliveries[0] }, 'web', { ...from, bundle: DIGEST }),
+    /has not received/,
+  );
+
+  await recordServices(cloud, bucket, zone, { web: 'i-9' }, { from }, {});
+  await collect('with-manifests');
+  const copy = sharedDocuments(await setOf('with-manifests')).find(
+    ({ key }) => key === bundleKey(from.bundle),
+  );
+  assert.ok(copy.sealed && !copy.text.includes(btoa(PASSWORD)));
 });

@@ -4,7 +4,11 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { ADMIN_ACTIVITIES, BORDER_RULES } from '../../domain/zone/kubernetes/border-rights.ts';
+import {
+  ADMIN_ACTIVITIES,
+  BORDER_RULES,
+  SERVICE_NAMESPACE_RULES,
+} from '../../domain/zone/kubernetes/border-rights.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -26,8 +30,16 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   // `/readyz` is open to all, and the other request is meant to be refused.
   'activities/node/control-plane-queries.ts': [],
   'activities/zone/admin-access.ts': [],
+  // Only activities that run as cluster-admin use it.
+  'activities/service/manifests/applied-objects.ts': [],
+  'activities/service/manifests/dry-run-queries.ts': ['create pods default', 'get deployments *'],
   'activities/service/host-groups.ts': ['watch nodes *'],
-  'activities/service/instance-pods.ts': ['list pods default', 'watch pods default', 'patch pods default'],
+  'activities/service/instance-pods.ts': [
+    'get services default',
+    'list pods *',
+    'watch pods service',
+    'patch pods service',
+  ],
   'activities/service/watch-changes.ts': ['watch pods default'],
   // The kinds that `objects.ready` waits for.
   'activities/zone/initial-resource-queries.ts': [
@@ -42,12 +54,16 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
 const HAND_WRITTEN =
   /\b(apiServerConnectionPool|sendApiServerGetRequest|watchKubernetesCollection|createKubernetesObjectClient|createCollectionClient)\(/;
 
-/** The files whose calls do not name their namespace, but use only one. */
+/** The files whose calls do not name their namespace, but use only one. `service` is that of any service. */
 const NAMESPACE_OF_FILE: Readonly<Record<string, string>> = {
-  'activities/cloud/kubernetes/pods.ts': 'default',
+  'activities/cloud/kubernetes/pods.ts': 'service',
   'activities/cloud/kubernetes/worker-ports.ts': 'default',
   'activities/etcd/backup-canary.ts': 'kube-system',
   'activities/node/probe-pod-mutations.ts': 'default',
+  'activities/service/describe.ts': 'service',
+  'activities/service/rollout-handlers.ts': 'service',
+  'activities/service/service-mutations.ts': 'service',
+  'activities/service/stateful-sets.ts': 'service',
 };
 
 const VERBS: Readonly<Record<string, string>> = {
@@ -91,12 +107,15 @@ const needed = sources.flatMap(({ file, text }) => {
     const named = args.includes('namespace: SERVICES_NAMESPACE') ? 'default' : literal;
     return permissionOf(method, named ?? NAMESPACE_OF_FILE[file] ?? '*');
   });
-  return [...permissions, ...(HAND_WRITTEN_REQUESTS[file] ?? [])].map((permission) => ({ file, permission }));
+  return [...permissions, ...(HAND_WRITTEN_REQUESTS[file] ?? [])]
+    .flatMap((permission) => [permission, permission.replace(/ service$/, ' default')])
+    .map((permission) => ({ file, permission }));
 });
 
-const granted = BORDER_RULES.flatMap(({ resource, verbs, namespace = '*' }) =>
-  verbs.map((verb) => `${verb} ${resource} ${namespace}`),
-);
+const granted = [
+  ...BORDER_RULES,
+  ...SERVICE_NAMESPACE_RULES.map((rule) => ({ ...rule, namespace: 'service' })),
+].flatMap(({ resource, verbs, namespace = '*' }) => verbs.map((verb) => `${verb} ${resource} ${namespace}`));
 
 test('the border has the permission for each of its Kubernetes calls', () => {
   assert.ok(needed.some(({ permission }) => permission === 'create pods/eviction *'));

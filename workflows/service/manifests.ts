@@ -3,10 +3,11 @@ import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { ServiceChange } from '../../domain/services/plan/change.ts';
-import { findObject, serviceObjectsSchema } from '../../domain/services/spec/deployment.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { serviceWaitOptions } from './waits.ts';
+import { findObject } from '../../domain/services/spec/deployment.ts';
+import { serviceObjectsSchema } from '../../domain/resources/service-objects.ts';
 
 type ObjectsPlan = PlanOf<'service-objects'>;
 

@@ -1,6 +1,5 @@
 /** Writes the objects of a service's manifests. Services can share an object, so each records who uses and who changed it. */
 import { NotYet } from '../../../domain/errors.ts';
-import type { ListedObject } from '../../../domain/services/spec/deployment.ts';
 import type { KubernetesObject, ObjectRef } from '../../../domain/zone/kubernetes/initial-resources.ts';
 import type { KubernetesAccess } from '../../cloud/kubernetes/client.ts';
 import { fromKubernetesError, undefinedIf404 } from '../../cloud/kubernetes/errors.ts';
@@ -11,6 +10,7 @@ import {
   type KubernetesObjectClient,
 } from '../../cloud/kubernetes/objects-api.ts';
 import type { ObjectWithContent } from './bundles.ts';
+import type { ListedObject } from '../../../domain/resources/service-objects.ts';
 
 const APPLIED_ANNOTATION = 'zonewright.dev/applied';
 export const FIELD_MANAGER = 'zonewright-services';

@@ -1,9 +1,10 @@
 /** Hands a service's HorizontalPodAutoscaler from one generation to the next. */
 import { SERVICE_LABEL } from '../../../domain/discovery/values.ts';
 import { MANAGED_BY_LABEL, statefulSetName } from '../../../domain/services/kubernetes/objects.ts';
-import { autoscalerOf, type ServiceObjects } from '../../../domain/services/spec/deployment.ts';
 import type { AppliedObjects } from './applied-objects.ts';
 import type { ObjectWithContent } from './bundles.ts';
+import { autoscalerOf } from '../../../domain/services/spec/deployment.ts';
+import type { ServiceObjects } from '../../../domain/resources/service-objects.ts';
 
 /** An autoscaler has no switch, but does nothing while its target does not exist. */
 const PAUSED = '-paused-for-a-roll';

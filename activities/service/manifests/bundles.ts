@@ -1,13 +1,10 @@
 import { hash } from 'node:crypto';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { parseExactJson } from '../../../domain/input/exact-json.ts';
-import {
-  bundlesDeliveryId,
-  type ListedObject,
-  type ServiceObjects,
-} from '../../../domain/services/spec/deployment.ts';
 import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-resources.ts';
 import type { ZoneConnectionSettings } from '../../zone-access.ts';
+import { bundlesDeliveryId } from '../../../domain/services/spec/deployment.ts';
+import type { ListedObject, ServiceObjects } from '../../../domain/resources/service-objects.ts';
 
 export type ManifestsAccess = Pick<ZoneConnectionSettings, 'kubernetes' | 'readDelivered'>;
 

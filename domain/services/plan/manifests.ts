@@ -1,15 +1,14 @@
 /** What planning does differently for a service from Kubernetes manifests. */
 import { InvalidInput } from '../../errors.ts';
 import { SERVICES_NAMESPACE } from '../kubernetes/objects.ts';
+import type { ServiceSpec } from '../spec/service.ts';
+import type { Generation } from '../state/record.ts';
+import { autoscalerOf, findObject } from '../spec/deployment.ts';
 import {
-  autoscalerOf,
-  findObject,
   serviceObjectsSchema,
   type ListedObject,
   type ServiceObjects,
-} from '../spec/deployment.ts';
-import type { ServiceSpec } from '../spec/service.ts';
-import type { Generation } from '../state/record.ts';
+} from '../../resources/service-objects.ts';
 
 export interface FormerObjects {
   /** The objects of the manifests that were applied last. */

@@ -3,9 +3,10 @@ import { InvalidInput, type InputIssue } from '../../errors.ts';
 import { isWithinFolders } from '../../zone/spec/host-paths.ts';
 import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
 import { parseMountTarget } from '../spec/attributes.ts';
-import { containersOf, type PodNeeds, type PodSpec, type ServiceDeployment } from '../spec/deployment.ts';
 import { withDockerOptionsAsAttributes } from '../spec/docker-options.ts';
 import type { ServiceSpec } from '../spec/service.ts';
+import { containersOf, type PodSpec, type ServiceDeployment } from '../spec/deployment.ts';
+import type { PodNeeds } from '../../resources/service-objects.ts';
 
 export interface ZoneRules {
   /** The zone's rules for container images. */

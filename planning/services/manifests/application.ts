@@ -3,18 +3,18 @@ import { createHmac, hash } from 'node:crypto';
 import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
 import { MANAGED_BY_LABEL } from '../../../domain/services/kubernetes/objects.ts';
 import { podNeedsOf } from '../../../domain/services/plan/zone-rules.ts';
-import {
-  MAX_BUNDLE_BYTES,
-  podSpecSchema,
-  type ListedObject,
-  type PodTemplate,
-  type ServiceDeployment,
-} from '../../../domain/services/spec/deployment.ts';
 import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-resources.ts';
 import { isAnnotatedToKeep } from '../../../domain/zone/kubernetes/resource-secrets.ts';
 import { parseIn, refusal, type ManifestObject } from './read.ts';
 import { isUsedBy, mapAt, mapReferences, podSpecIn, selects, targets } from './references.ts';
 import { rolloutOf, type DeploymentRollout } from './rollout.ts';
+import {
+  MAX_BUNDLE_BYTES,
+  podSpecSchema,
+  type PodTemplate,
+  type ServiceDeployment,
+} from '../../../domain/services/spec/deployment.ts';
+import type { ListedObject } from '../../../domain/resources/service-objects.ts';
 
 export interface ServiceFromManifests extends Omit<DeploymentRollout, 'template'> {
   readonly from: ServiceDeployment;
