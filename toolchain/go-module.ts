@@ -11,7 +11,8 @@ const limitBuilds = pLimit(1);
 export const SANDBOX_GO_MODULE = 'sandbox';
 /** Nearly all that a Kubernetes program imports. The standard library, with its TLS and JSON code, stays optimized. */
 export const UNOPTIMIZED_LIBRARIES: readonly string[] = [
-  '...k8s.io/...',
+  'k8s.io/...',
+  'sigs.k8s.io/...',
   'github.com/...',
   'go.etcd.io/...',
   'go.opentelemetry.io/...',
@@ -63,11 +64,12 @@ export function goPackage(options: GoOptions): GoPackage {
 
 /** Builds the programs of the module in the folder `module` into `folder`. */
 export async function buildGo(
-  { binaries, variables = {}, tags, unoptimized = [] }: GoBuild,
+  build: GoBuild,
   module: string,
   folder: string,
   context: BuildContext,
 ): Promise<void> {
+  const { binaries, tags } = build;
   const packages = Object.values(binaries);
   const common = ['-mod=readonly', '-buildvcs=false', ...(tags ? ['-tags', tags.join()] : [])];
   // Unlike `go mod download`, this fetches only the modules that these programs import.
@@ -77,10 +79,7 @@ export async function buildGo(
     context,
     'downloading Go modules',
   );
-  const linker = ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)];
-  // Debug information takes a tenth of the compile time, and the linker drops it anyway.
-  const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags', linker.join(' '), '-o', `${folder}/`];
-  flags.push(...unoptimized.map((pattern) => `-gcflags=${pattern}=-dwarf=false -N -l`));
+  const flags = [...compilerFlags(build), '-o', `${folder}/`];
   context.report(PROGRESS_QUEUED);
   await limitBuilds(() =>
     runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),
@@ -90,6 +89,32 @@ export async function buildGo(
     const built = join(folder, basename(path.replace(/\/v\d+$/, '')));
     if (built !== join(folder, file)) renameSync(built, join(folder, file));
   }
+}
+
+/** Like `buildGo`, but each program holds the tests of its package. */
+export async function buildGoTests(
+  build: Omit<GoBuild, 'tags'>,
+  module: string,
+  folder: string,
+  context: BuildContext,
+): Promise<void> {
+  const command = ['test', '-c', '-vet=off', '-mod=readonly', '-buildvcs=false', ...compilerFlags(build)];
+  for (const [file, path] of Object.entries(build.binaries))
+    await limitBuilds(() =>
+      runGo([...command, '-o', join(folder, file), path], module, context, 'building with Go'),
+    );
+}
+
+function compilerFlags({ variables = {}, unoptimized = [] }: GoBuild): string[] {
+  const linker = ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)];
+  return [
+    '-trimpath',
+    // Debug information takes a tenth of the compile time, and the linker drops it anyway.
+    '-gcflags=all=-dwarf=false',
+    ...unoptimized.map((pattern) => `-gcflags=${pattern}=-dwarf=false -N -l`),
+    '-ldflags',
+    linker.join(' '),
+  ];
 }
 
 /** The Go module cache. Each module is in `<path>@<version>`. */

@@ -17,6 +17,7 @@ import { helm } from './helm.ts';
 import { java } from './java.ts';
 import { rootFilesystemWithKernel } from './kernel-root.ts';
 import { kubernetesTools, SANDBOX_KUBERNETES } from './kubernetes.ts';
+import { kubernetesE2e, kubernetesE2eImages } from './kubernetes-e2e.ts';
 import { maven } from './maven.ts';
 import { metricsServer } from './metrics-server.ts';
 import { ministack } from './ministack.ts';
@@ -98,6 +99,8 @@ export const TOOLS = {
   helm,
   'add-ons': addOns,
   'metrics-server': metricsServer,
+  'kubernetes-e2e': kubernetesE2e,
+  'kubernetes-e2e-images': kubernetesE2eImages,
   'argo-rollouts': argoRollouts,
   packer,
 } as const satisfies Record<string, Tool>;
@@ -120,6 +123,8 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'chromium',
   'compose-spec',
   'docker-compose',
+  'kubernetes-e2e',
+  'kubernetes-e2e-images',
   'metrics-server',
   'ministack',
   'packer',

@@ -1,4 +1,4 @@
-/** Tests the helpers for sampling, request loss and AWS environment variables. */
+/** Tests the helpers for sampling, request loss, Ginkgo's reports and AWS environment variables. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { assertRequests } from '../request-loss.ts';
+import { summarizeReport } from '../zone/ginkgo-report.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-support-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -61,4 +62,31 @@ test("a test file loses the caller's AWS variables, and its child processes keep
     });
   assert.deepEqual(seenBy('some.test.ts'), ['AWS_EC2_METADATA_DISABLED']);
   assert.deepEqual(seenBy('child.ts'), ['AWS_PROFILE']);
+});
+
+test("a failed setup and failed, skipped or missing specs are problems in Ginkgo's report", () => {
+  const spec = (LeafNodeText: string, State: string, Message = '') => ({
+    ContainerHierarchyTexts: ['DNS'],
+    LeafNodeType: 'It',
+    LeafNodeText,
+    State,
+    Failure: { Message },
+  });
+  const SpecReports = [
+    { ...spec('', 'failed', 'no nodes'), ContainerHierarchyTexts: null, LeafNodeType: 'BeforeSuite' },
+    spec('a', 'passed'),
+    spec('b', 'timedout', 'no answer'),
+    spec('c', 'skipped', 'needs 3 nodes'),
+    spec('not selected', 'skipped'),
+  ];
+  const report = { SpecReports, SpecialSuiteFailureReasons: null };
+  assert.deepEqual(summarizeReport(report, ['DNS a', 'DNS b', 'DNS c', 'DNS d']), {
+    counts: '4 specs: 1 passed, 1 failed, 2 did not run',
+    problems: [
+      'failed: BeforeSuite\n  no nodes',
+      'timedout: DNS b\n  no answer',
+      'did not run: DNS c\n  needs 3 nodes',
+      'did not run: DNS d',
+    ],
+  });
 });

@@ -108,6 +108,8 @@ export const GATE_FILES = {
     'test/zone/slack.test.ts': 1.2,
     'test/zone/zero-loss.test.ts': 2,
     'test/zone/starved.test.ts': 1.5,
+    'test/zone/conformance.test.ts': 13,
+    'test/zone/conformance-network-policy.test.ts': 4,
     'test/zone/nodes.test.ts': 5,
     'test/zone/directors.test.ts': 3.6,
     'test/zone/etcd-restore.test.ts': 2.3,
