@@ -17,6 +17,7 @@ import {
   type PolicyPort,
 } from './objects.ts';
 import { zoneTrafficPolicies } from './zone-traffic.ts';
+import { CLUSTER_DNS_LABELS, CLUSTER_DNS_NAMESPACE, CLUSTER_DNS_PORTS } from '../zone/layout/cluster-dns.ts';
 
 /** The bridge that connects the pods of a node. */
 export const POD_BRIDGE = 'pods0';
@@ -187,7 +188,7 @@ function podsOfPeer({ podSelector, namespaceSelector }: PolicyPeer, own: string,
  */
 function portMatches(ports: readonly PolicyPort[], servers: readonly Pod[]): string[] {
   if (ports.length === 0) return [''];
-  return ports.flatMap(({ protocol, port, endPort }) => {
+  const asWritten = ports.flatMap(({ protocol, port, endPort }) => {
     const keyword = protocol.toLowerCase();
     if (port === undefined) return [`meta l4proto ${keyword}`];
     if (typeof port === 'number')
@@ -199,7 +200,32 @@ function portMatches(ports: readonly PolicyPort[], servers: readonly Pod[]): str
     );
     return inSet(`ip daddr . ${keyword} dport`, pairs);
   });
+  return [...asWritten, ...clusterDnsMatches(ports, servers)];
 }
+
+/**
+ * Published policies assume that DNS pods listen on the ports of their Service. The zone's do not, so a rule for such a
+ * port, by number or by name, also matches its target port on those pods.
+ */
+function clusterDnsMatches(ports: readonly PolicyPort[], servers: readonly Pod[]): string[] {
+  const allowed = CLUSTER_DNS_PORTS.filter((dns) =>
+    ports.some(
+      ({ protocol, port, endPort }) =>
+        protocol === dns.protocol &&
+        (typeof port === 'number' ? port <= dns.port && dns.port <= (endPort ?? port) : port === dns.name),
+    ),
+  );
+  return allowed.flatMap(({ protocol, targetPort }) =>
+    inSet(
+      `ip daddr . ${protocol.toLowerCase()} dport`,
+      servers.filter(isClusterDns).map(({ address }) => `${address} . ${targetPort}`),
+    ),
+  );
+}
+
+const isClusterDns = ({ namespace, labels }: Pod): boolean =>
+  namespace === CLUSTER_DNS_NAMESPACE &&
+  selectorMatches({ matchLabels: CLUSTER_DNS_LABELS, matchExpressions: [] }, labels);
 
 const addressesOf = (pods: readonly Pod[]): string[] => pods.map(({ address }) => address);
 

@@ -23,7 +23,8 @@ const AGENT_KUBECONFIG = '/etc/kubernetes/agent.kubeconfig';
 
 /** Pods of this node. `late` has an address that its kubelet has not reported. */
 const LOCAL = { a: '10.64.3.2', b: '10.64.3.3', c: '10.64.3.4', web: '10.64.3.5', late: '10.64.3.6' };
-const ELSEWHERE = { far: '10.64.9.2', dns: '10.64.9.3', border: '172.16.0.10', internet: '198.51.100.7' };
+/** UDP answers come from the first address. */
+const ELSEWHERE = { dns: '10.64.9.3', far: '10.64.9.2', border: '172.16.0.10', internet: '198.51.100.7' };
 const ADDRESSES: Readonly<Record<string, string>> = { ...LOCAL, ...ELSEWHERE, node: NODE_ADDRESS };
 
 const PODS = {
@@ -153,6 +154,35 @@ const CASES: readonly (readonly [what: string, policies: object[], open: string,
     [fromA({ ports: [{ port: 'http' }] }), toA({ ports: [{ port: 'http' }, { port: 'unknown' }] })],
     'a>b:81 a>c a>far:90 b>a',
     'a>b a>far a>internet b>a:81 b>a:80/udp',
+  ],
+  [
+    'port 53 allows cluster DNS with that protocol, and opens its real port nowhere else',
+    [fromA({ ports: [{ protocol: 'UDP', port: 53 }] })],
+    'a>dns:1053/udp',
+    'a>dns:1053 a>dns:80/udp a>b:1053/udp',
+  ],
+  [
+    'a range around port 53 allows cluster DNS',
+    [fromA({ to: [{ ipBlock: { cidr: '10.0.0.0/8' } }], ports: [{ port: 1, endPort: 60 }] })],
+    'a>dns:1053',
+    'a>dns:1053/udp a>far:1053',
+  ],
+  [
+    'port 53 of other peers does not allow cluster DNS',
+    [
+      fromA({
+        to: [{ namespaceSelector: TWO }, { ipBlock: { cidr: '198.51.100.0/24' } }],
+        ports: [{ port: 53 }, { port: 80 }],
+      }),
+    ],
+    'a>far',
+    'a>dns:1053',
+  ],
+  [
+    'the usual name of the DNS port, and its real number, allow cluster DNS',
+    [fromA({ to: [{ namespaceSelector: {} }], ports: [{ protocol: 'UDP', port: 'dns' }, { port: 1053 }] })],
+    'a>dns:1053/udp a>dns:1053',
+    'a>dns',
   ],
   [
     'both the client’s and the server’s policies must allow a connection',

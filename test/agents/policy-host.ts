@@ -16,12 +16,14 @@ export interface Attempt {
 const TIMEOUT_MS = 700;
 
 export function serve(): void {
-  for (const port of [80, 81, 90])
+  for (const port of [80, 81, 90, 1053])
     createServer((socket) => socket.on('error', () => {}).end())
       .listen(port)
       .unref();
-  const udp = createSocket('udp4', (message, { port, address }) => udp.send(message, port, address));
-  udp.bind(80).unref();
+  for (const own of [80, 1053]) {
+    const udp = createSocket('udp4', (message, { port, address }) => udp.send(message, port, address));
+    udp.bind(own).unref();
+  }
 }
 
 /** Resolves to false if the packets are dropped. Rejects for any other failure, which means a fault in the test. */
