@@ -6,6 +6,7 @@ import { NETWORK_POLICY_KUBECONFIG, NETWORK_POLICY_SETTINGS } from '../domain/ma
 import { KubernetesApi } from './host/kubernetes.ts';
 import { readMachineConfig, requiredEnv, runUntilStopped } from './host/settings.ts';
 import { enforceNetworkPolicies } from './network-policy/enforcer.ts';
+import { POD_ADDRESS_PATHS } from './network-policy/pod-addresses.ts';
 
 const config = readMachineConfig();
 const { machineCidrs } = readAgentSettings(config, NETWORK_POLICY_SETTINGS);
@@ -19,6 +20,7 @@ await runUntilStopped((signal) =>
     api: new KubernetesApi(NETWORK_POLICY_KUBECONFIG),
     node: { podCidr, machineCidrs },
     file: `${requiredEnv('RUNTIME_DIRECTORY')}/ruleset.nft`,
+    podAddresses: POD_ADDRESS_PATHS,
     onReady: () => promisify(execFile)('systemd-notify', ['--ready']),
   }),
 );

@@ -20,7 +20,7 @@ import { coreDnsConfig } from './coredns.ts';
 import { resolverFiles } from './resolvers.ts';
 import { oauth2ProxyConfigFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';
-import { kubeletConfig, kubeProxyConfig, cniConfig } from './worker.ts';
+import { kubeletConfig, kubeProxyConfig, cniFiles } from './worker.ts';
 import type { UnitFileReader } from './etcd-quota.ts';
 
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
@@ -88,7 +88,7 @@ function workerFiles(input: ConfigFilesInput): readonly MachineFile[] {
   return [
     kubelet.file,
     kubeProxyConfig(config, facts, read(`${PROFILE}/kube-proxy.yaml`)),
-    cniConfig(config),
+    ...cniFiles(config),
     egressRules(config, facts),
     containerdConfig(kubelet.cgroupDriver, read(`${PROFILE}/containerd.toml`)),
     kubeconfig('/etc/kubernetes/kubelet.kubeconfig', api, profile(input, 'kubelet-client')),

@@ -1,5 +1,5 @@
 import { parse, stringify } from 'yaml';
-import type { MachineConfig } from '../../domain/machine-config.ts';
+import { type MachineConfig, hasAgentSettings } from '../../domain/machine-config.ts';
 import { POD_BRIDGE } from '../../domain/network-policy/ruleset.ts';
 import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
@@ -8,6 +8,8 @@ import type { MachineMetadata } from '../host/metadata.ts';
 import { STRONG_CIPHER_SUITES } from './api-server.ts';
 import { providerId } from './environment.ts';
 import { POD_RESOLV_CONF } from './resolvers.ts';
+import { NETWORK_POLICY_SETTINGS } from '../../domain/machines/network-policy.ts';
+import { IPAM_PLUGIN, ipamPluginScript, POD_ADDRESS_PATHS } from '../network-policy/pod-addresses.ts';
 
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
@@ -86,8 +88,17 @@ export function kubeProxyConfig(
   return { path: '/etc/kubernetes/kube-proxy.yaml', text: stringify(merge(document, profile)) };
 }
 
+/** The CNI config, after the plugin that it needs on a node that enforces NetworkPolicies. */
+export function cniFiles(config: MachineConfig): readonly MachineFile[] {
+  if (!hasAgentSettings(config, NETWORK_POLICY_SETTINGS)) return [cniConfig(config, 'host-local')];
+  return [
+    { path: `/usr/lib/cni/${IPAM_PLUGIN}`, text: ipamPluginScript(POD_ADDRESS_PATHS), mode: 0o755 },
+    cniConfig(config, IPAM_PLUGIN),
+  ];
+}
+
 /** CNI config. Pods on this node share a bridge, and reach pods on other nodes through VPC routes without NAT. */
-export function cniConfig({ cluster }: MachineConfig): MachineFile {
+function cniConfig({ cluster }: MachineConfig, ipamPlugin: string): MachineFile {
   const subnet = cluster.nodePodCidr;
   if (subnet === undefined)
     throw new Error('Cannot write the pod network config: cluster.nodePodCidr is required on a worker node');
@@ -102,7 +113,7 @@ export function cniConfig({ cluster }: MachineConfig): MachineFile {
         ipMasq: false,
         hairpinMode: true,
         ipam: {
-          type: 'host-local',
+          type: ipamPlugin,
           ranges: [[{ subnet, gateway: addressInRange(subnet, 1) }]],
           routes: [{ dst: '0.0.0.0/0' }],
         },

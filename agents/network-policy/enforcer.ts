@@ -7,11 +7,18 @@ import {
   policyPodSchema,
   type PolicyNamespace,
   type PolicyPod,
+  withAssignedAddresses,
 } from '../../domain/network-policy/objects.ts';
 import { renderPolicyRuleset, type PolicyNode } from '../../domain/network-policy/ruleset.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import type { KubernetesApi } from '../host/kubernetes.ts';
 import { ObjectCache } from '../host/object-cache.ts';
+import {
+  readAssignedAddresses,
+  reportEnforced,
+  watchAssignedAddresses,
+  type PodAddressPaths,
+} from './pod-addresses.ts';
 
 export interface EnforcerOptions {
   readonly api: KubernetesApi;
@@ -19,6 +26,7 @@ export interface EnforcerOptions {
   readonly signal: AbortSignal;
   /** Where the rules are written for `nft` to read. */
   readonly file: string;
+  readonly podAddresses: PodAddressPaths;
   /** Called once, when the kernel has the rules for the first time. */
   readonly onReady: () => Promise<unknown>;
 }
@@ -32,7 +40,7 @@ const RETRY_MS = 2_000;
  * this process or the API servers are down.
  */
 export async function enforceNetworkPolicies(options: EnforcerOptions): Promise<void> {
-  const { api, node, signal } = options;
+  const { api, node, signal, podAddresses } = options;
   const trigger = new ReconcileTrigger();
   const loader = new RulesetLoader(options);
   const policies = new ObjectCache(api, {
@@ -52,9 +60,14 @@ export async function enforceNetworkPolicies(options: EnforcerOptions): Promise<
       peers = undefined;
     }
     if (peers && !(peers.pods.hasSynced && peers.namespaces.hasSynced)) return undefined;
-    const [pods, namespaces] = [peers?.pods.all() ?? [], peers?.namespaces.all() ?? []];
+    const assigned = readAssignedAddresses(podAddresses);
+    const pods = withAssignedAddresses(peers?.pods.all() ?? [], assigned);
+    const namespaces = peers?.namespaces.all() ?? [];
     const ruleset = renderPolicyRuleset(node, { policies: policies.all(), pods, namespaces });
-    return (await loader.load(ruleset)) ? undefined : Date.now() + RETRY_MS;
+    if (!(await loader.load(ruleset))) return Date.now() + RETRY_MS;
+    const known = new Set(pods.map(({ uid }) => uid));
+    reportEnforced(podAddresses, peers && assigned.filter(({ uid }) => known.has(uid)));
+    return undefined;
   };
   await runReconcileLoop({ trigger, signal, everyMs: RELOAD_MS, isPaced: true }, round).catch((error) => {
     if (!signal.aborted) throw error;
@@ -67,7 +80,7 @@ interface Peers {
   readonly stop: () => void;
 }
 
-function watchPeers({ api, signal }: EnforcerOptions, trigger: ReconcileTrigger): Peers {
+function watchPeers({ api, signal, podAddresses }: EnforcerOptions, trigger: ReconcileTrigger): Peers {
   const stopping = new AbortController();
   const pods = new ObjectCache(api, { what: 'pods', path: '/api/v1/pods', schema: policyPodSchema });
   const namespaces = new ObjectCache(api, {
@@ -75,9 +88,11 @@ function watchPeers({ api, signal }: EnforcerOptions, trigger: ReconcileTrigger)
     path: '/api/v1/namespaces',
     schema: policyNamespaceSchema,
   });
+  const stopped = AbortSignal.any([signal, stopping.signal]);
+  watchAssignedAddresses(podAddresses, stopped, trigger.fire);
   for (const cache of [pods, namespaces]) {
     cache.onChange = trigger.fire;
-    void cache.follow(AbortSignal.any([signal, stopping.signal]));
+    void cache.follow(stopped);
   }
   return { pods, namespaces, stop: () => stopping.abort() };
 }

@@ -67,7 +67,7 @@ const containers = z
 /** A pod, reduced to what policies select by, because every node keeps all pods of the zone in memory. */
 export const policyPodSchema = z
   .object({
-    metadata: z.object({ namespace: z.string(), labels }),
+    metadata: z.object({ namespace: z.string(), uid: z.string().optional(), labels }),
     spec: z.object({ hostNetwork: z.boolean().default(false), containers, initContainers: containers }),
     status: z.object({ phase: z.string().optional(), podIP: z.string().optional() }).default({}),
   })
@@ -83,6 +83,26 @@ export const policyPodSchema = z
     };
   });
 export type PolicyPod = z.output<typeof policyPodSchema>;
+
+/** An address that this node has given to a pod. */
+export interface AssignedAddress {
+  readonly uid: string;
+  readonly address: string;
+}
+
+/** Corrects the pods' addresses. A pod's status lags: it can lack the address, or show one that another pod has now. */
+export function withAssignedAddresses(
+  pods: readonly PolicyPod[],
+  assigned: readonly AssignedAddress[],
+): PolicyPod[] {
+  const byPod = Map.groupBy(assigned, ({ uid }) => uid);
+  const taken = new Set(assigned.map(({ address }) => address));
+  return pods.flatMap((pod) => {
+    const own = byPod.get(pod.uid ?? '');
+    if (own !== undefined) return own.map(({ address }) => ({ ...pod, address }));
+    return taken.has(pod.address ?? '') ? [] : [pod];
+  });
+}
 
 export const policyNamespaceSchema = z
   .object({ metadata: z.object({ name: z.string(), labels }) })

@@ -96,8 +96,8 @@ const foreignSourceRules = ({ podCidr }: PolicyNode): string[] => [
 ];
 
 /**
- * Lists what is allowed in one direction, and drops the rest. The rest includes a pod whose address the kubelet has not
- * reported yet, so a pod is isolated from its first packet.
+ * Lists what is allowed in one direction, and drops the rest. The rest includes an address whose pod is not known
+ * yet, so a pod is isolated from its first packet.
  */
 function directionRules(
   direction: Direction,

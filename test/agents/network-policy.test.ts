@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { writeFileSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { kubeconfig } from '../../agents/configs/kubeconfig.ts';
@@ -17,6 +17,7 @@ import { until } from '../system/until.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { nodeFacts, signRequests } from './machine-fixture.ts';
 import { attempt, serve, type Attempt } from './policy-host.ts';
+import { ipamPluginScript } from '../../agents/network-policy/pod-addresses.ts';
 
 const NODE_ADDRESS = '172.16.0.70';
 const AGENT_KUBECONFIG = '/etc/kubernetes/agent.kubeconfig';
@@ -26,6 +27,8 @@ const LOCAL = { a: '10.64.3.2', b: '10.64.3.3', c: '10.64.3.4', web: '10.64.3.5'
 /** UDP answers come from the first address. */
 const ELSEWHERE = { dns: '10.64.9.3', far: '10.64.9.2', border: '172.16.0.10', internet: '198.51.100.7' };
 const ADDRESSES: Readonly<Record<string, string>> = { ...LOCAL, ...ELSEWHERE, node: NODE_ADDRESS };
+
+const IPAM_RESULT = JSON.stringify({ ips: [{ address: `${LOCAL.late}/24`, gateway: '10.64.3.1' }] }, null, 4);
 
 const PODS = {
   a: { namespace: 'one', labels: { app: 'a' }, http: 80 },
@@ -207,7 +210,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
     const env = { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined };
     const { status, stdout } = spawnSync('unshare', inside, { env, encoding: 'utf8' });
     assert.equal(status, 0, stdout);
-    assert.match(stdout, new RegExp(`pass ${CASES.length + 6}\n`));
+    assert.match(stdout, new RegExp(`pass ${CASES.length + 9}\n`));
   });
 } else {
   insideNamespace();
@@ -295,6 +298,27 @@ function insideNamespace(): void {
       create(specs.map((spec, at) => ({ ...kind, metadata: { namespace, name: nameOf(at) }, spec })));
   }
 
+  const podAddresses = () => ({ assigned: director.at('/assigned'), enforced: director.at('/enforced') });
+  /** Runs the IPAM plugin as the container runtime does, over a `host-local` that assigns the address of `late`. */
+  function ipam(command: string, uid: string, hostLocal = `echo '${IPAM_RESULT}'`): Promise<string> {
+    const { files } = director.machine;
+    files.write({ path: '/cni/host-local', text: `#!/bin/sh\n${hostLocal}\n`, mode: 0o755 });
+    files.write({ path: '/cni/ipam', text: ipamPluginScript(podAddresses()), mode: 0o755 });
+    const variables = `CNI_COMMAND=${command} CNI_CONTAINERID=c0ffee CNI_ARGS='K8S_POD_UID=${uid};IgnoreUnknown=1'`;
+    return shell(`${variables} ${director.at('/cni/ipam')} || echo "status $?"`);
+  }
+  /** Creates a pod without a status, and returns its uid. */
+  const startingPod = (namespace: string): string =>
+    kubectl(
+      'run',
+      'starting',
+      '-n',
+      namespace,
+      '--image=none',
+      '--labels=app=a',
+      '-o=jsonpath={.metadata.uid}',
+    );
+
   async function startAgent(): Promise<typeof agent> {
     const [stopping, ready] = [new AbortController(), Promise.withResolvers<void>()];
     const running = enforceNetworkPolicies({
@@ -302,6 +326,7 @@ function insideNamespace(): void {
       node: { podCidr: '10.64.3.0/24', machineCidrs: ['172.16.0.0/23'] },
       signal: stopping.signal,
       file: director.at('/ruleset.nft'),
+      podAddresses: podAddresses(),
       onReady: async () => ready.resolve(),
     });
     await Promise.race([ready.promise, running]);
@@ -367,6 +392,41 @@ function insideNamespace(): void {
       setPolicies('one', policies);
       await eventually(open, dropped);
     });
+
+  test('a starting pod of another namespace has its network as soon as it has an address', async () => {
+    setPolicies('one', [DENY_ALL]);
+    await eventually('c>dns', 'late>dns c>late');
+    const uid = startingPod('two');
+    assert.equal((await ipam('ADD', uid)).trim(), IPAM_RESULT);
+    await assertConnections('late>dns:1053/udp late>internet c>late', 'late>a');
+    await ipam('DEL', uid);
+    await eventually('', 'late>dns c>late');
+  });
+
+  test('a starting pod gets its own rules, even if another pod still shows its address', async () => {
+    setPolicies('one', [
+      fromA({ ports: [{ port: 53 }] }),
+      { podSelector: app('b'), ingress: [{ from: [{ namespaceSelector: TWO }] }] },
+      fromA({ to: [{ podSelector: app('b') }] }),
+    ]);
+    setStatus('two', 'starting', { podIP: LOCAL.late });
+    await eventually('late>internet late>b', '');
+    const uid = startingPod('one');
+    await ipam('ADD', uid);
+    await assertConnections('late>dns:1053', 'late>internet late>b');
+    await ipam('DEL', uid);
+    kubectl('delete', 'pod', '-n', 'two', 'starting');
+  });
+
+  test('the IPAM plugin passes on an error, and holds no pod while there is no policy', async () => {
+    assert.match(await ipam('ADD', 'abc', 'echo "range is full"; exit 1'), /^range is full\nstatus 1/);
+    setPolicies('one', []);
+    await until('the agent to be idle', 8, async () => !existsSync(podAddresses().enforced));
+    const began = performance.now();
+    assert.equal((await ipam('ADD', 'abc')).trim(), IPAM_RESULT);
+    assert.ok(performance.now() - began < 5_000);
+    await ipam('DEL', 'abc');
+  });
 
   test('machines reach services and the test pod despite a default-deny policy, and the test pod reaches DNS', async () => {
     setPolicies('default', [DENY_ALL]);
