@@ -28,7 +28,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
       },
     );
     assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 9/);
+    assert.match(stdout, /pass 10/);
   });
 } else {
   insideNamespace();
@@ -177,6 +177,21 @@ function insideNamespace(): void {
     assert.match(String(create('zonewright:operators', sets)), /created/);
     const pods = ['get', 'pods', '-l', 'app=test', '-o', 'name'];
     while (!as('zonewright:view', ...pods).text.includes('pod/test-')) await sleep(500);
+  });
+
+  test('a service account can install node agents only if it is cluster-admin in the whole cluster', () => {
+    const kubectl = (...args: string[]) => kubectlAs('/etc/kubernetes/bootstrap.kubeconfig', ...args).text;
+    const agents = workloads({ hostPID: true }).filter(({ kind }) => kind === 'DaemonSet');
+    writeFileSync(at('/agent.json'), JSON.stringify(agents[0]));
+    for (const [name, binding, role, answer] of [
+      ['argo', 'clusterrolebinding', 'cluster-admin', /created/],
+      ['tenant', 'rolebinding', 'cluster-admin', /only cluster-admin users/],
+      ['deployer', 'clusterrolebinding', 'zonewright:edit', /only cluster-admin users/],
+    ] as const) {
+      kubectl('create', binding, name, `--clusterrole=${role}`, `--serviceaccount=default:${name}`);
+      const as = `--as=system:serviceaccount:default:${name}`;
+      assert.match(kubectl(as, 'create', '--dry-run=server', '-f', at('/agent.json')), answer, name);
+    }
   });
 
   test('the API server and etcd reject unauthenticated clients', () => {

@@ -27,6 +27,9 @@ spec:
         !request.userInfo.groups.exists(group, group in ['system:masters', 'system:nodes',
         'system:serviceaccounts:kube-system', 'zonewright:cluster-admin', 'zonewright:operators'])
         && request.userInfo.username != 'system:kube-controller-manager'
+    # Exempts every user and service account that has all permissions in the whole cluster, such as Argo CD's.
+    - name: not-cluster-admin
+      expression: "!authorizer.group('*').resource('*').check('*').allowed()"
   variables:
     - name: pod
       expression: >-
