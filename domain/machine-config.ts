@@ -5,7 +5,7 @@ import { apiServerSignInSchema } from './machines/api-server.ts';
 import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { MACHINE_ROLES } from './pki/facts.ts';
 import { rotationOrderSchema } from './pki/rotation.ts';
-import { parseStoredDocument, parseStoredJsonText } from './store/formats.ts';
+import { parseStoredDocument, parseStoredJsonText, declareStoredFormat } from './store/formats.ts';
 
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
@@ -18,6 +18,8 @@ export const DISK_DIRECTORIES = ['data', 'scratch'] as const;
  * generated on the machine, and nothing that instance metadata provides, such as ids and addresses.
  */
 const common = z.strictObject({
+  /** 2 if the machine has a setting that agents of 0.3.0 would ignore. They refuse this format instead. */
+  format: z.literal([1, 2]).optional(),
   zone: z.string().min(1),
   environment: z.string().min(1),
   /** Domain of the zone. */
@@ -72,6 +74,9 @@ const common = z.strictObject({
       /** The client URLs at all reserved director addresses, including directors that do not exist yet. */
       endpoints: z.array(z.url()).min(1),
     }),
+    /** The zone file's extra settings: `kubelet` on worker nodes, and `apiServer` on directors. */
+    kubelet: z.record(z.string(), z.unknown()).optional(),
+    apiServer: z.record(z.string(), z.unknown()).optional(),
     /** Set on the directors of a zone that encrypts its Secrets. They do not start without the key. */
     encryptSecrets: z.literal(true).optional(),
     /** Set on the directors and worker nodes of a hardened zone. */
@@ -93,6 +98,7 @@ export const buildMachineConfigSchema = (agents: Agents) =>
     ) as Readonly<Record<never, z.ZodType>>,
   );
 export const machineConfigSchema = buildMachineConfigSchema(AGENTS);
+declareStoredFormat(machineConfigSchema, { newest: 2 });
 export type MachineConfig = z.output<typeof machineConfigSchema>;
 export type MachineConfigInput = z.input<typeof machineConfigSchema>;
 

@@ -7,6 +7,7 @@ import { AUDIT_LOG_FOLDER } from '../../domain/machines/audit-log.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
 import { AUDIT_POLICY } from './audit-policy.ts';
+import { extraApiServerFlags } from '../../domain/machines/component-settings.ts';
 
 const AUTHENTICATION_PATH = '/etc/kubernetes/authentication.yaml';
 const AUDIT_POLICY_PATH = '/etc/kubernetes/audit-policy.yaml';
@@ -54,7 +55,8 @@ const ADMISSION_CONFIGURATION = {
 
 type Cluster = MachineConfig['cluster'];
 
-export const apiServerFlags = ({ hardened, signIn }: Cluster): readonly string[] => [
+export const apiServerFlags = ({ hardened, signIn, apiServer }: Cluster): readonly string[] => [
+  ...extraApiServerFlags({ apiServer }),
   ...(hardened || signIn ? [`--authentication-config=${AUTHENTICATION_PATH}`] : []),
   ...(hardened ? HARDENING_FLAGS : []),
 ];

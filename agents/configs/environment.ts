@@ -55,7 +55,7 @@ function environmentFile(
   const lines = Object.entries(variables).map(([name, value]) => {
     // systemd would interpret quotes, backslashes and newlines.
     const words = [value].flat();
-    if (!words.every((word) => /^[\w.,:/=@+-]*$/.test(word)))
+    if (!words.every((word) => /^[\w.,:/=@+#^$-]*$/.test(word)))
       throw new Error(
         `Cannot write "${name}" to "${path}": value ${JSON.stringify(value)} has unsupported characters`,
       );

@@ -10,6 +10,7 @@ import { providerId } from './environment.ts';
 import { POD_RESOLV_CONF } from './resolvers.ts';
 import { NETWORK_POLICY_SETTINGS } from '../../domain/machines/network-policy.ts';
 import { IPAM_PLUGIN, ipamPluginScript, POD_ADDRESS_PATHS } from '../network-policy/pod-addresses.ts';
+import { readHardware, reservedResources } from './reserved-resources.ts';
 
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
@@ -27,6 +28,7 @@ export function kubeletConfig(
   facts: MachineMetadata,
   profile: string | undefined,
 ): { readonly file: MachineFile; readonly cgroupDriver: unknown } {
+  const extra = config.cluster.kubelet ?? {};
   const document = {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',
@@ -42,6 +44,9 @@ export function kubeletConfig(
     clusterDomain: 'cluster.local',
     containerRuntimeEndpoint: 'unix:///run/containerd/containerd.sock',
     ...imagePullVerification(config),
+    kubeReserved: reservedResources(readHardware(), extra['maxPods']),
+    // Otherwise one threshold in the zone file would turn off all the others.
+    ...('evictionHard' in extra && { mergeDefaultEvictionSettings: true }),
     providerID: providerId(facts),
     registerWithTaints: [JOINING_TAINT],
     resolvConf: POD_RESOLV_CONF,
@@ -54,7 +59,7 @@ export function kubeletConfig(
     tlsPrivateKeyFile: '/etc/kubernetes/pki/kubelet-server.key',
     ...(config.cluster.hardened && KUBELET_HARDENING),
   };
-  const merged = merge(document, profile);
+  const merged = mergeTrees(merge(document, profile), extra);
   const file = { path: '/etc/kubernetes/kubelet.yaml', text: stringify(merged) };
   return { file, cgroupDriver: merged['cgroupDriver'] };
 }

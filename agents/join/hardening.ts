@@ -30,7 +30,7 @@ export async function hardenMachine(
   if (role !== 'director' || apiServerFlags(cluster).length === 0) return;
   if (takesZoneFlags(await readUnitCommand(UNIT))) return;
   throw new Error(
-    `Cannot apply "kubernetes.hardened" or "signIn.apiServer" with this image: expected ${UNIT} to have ${UNIT_THAT_TAKES_ZONE_FLAGS}`,
+    `Cannot apply "kubernetes.hardened", "kubernetes.apiServer" or "signIn.apiServer" with this image: expected ${UNIT} to have ${UNIT_THAT_TAKES_ZONE_FLAGS}`,
   );
 }
 

@@ -1,12 +1,13 @@
 /** Whether an image supports `kubernetes.hardened` and `signIn.apiServer`. That takes both its agents and its recipe. */
 import { UNIT_THAT_TAKES_ZONE_FLAGS } from '../machines/api-server.ts';
 import { BAKE_TAG, HARDENING_TAG } from './plan.ts';
+import { componentsWithSettings, type ComponentSettings } from '../machines/component-settings.ts';
 
 type Tags = Readonly<Record<string, string>>;
 
 /** The part of a zone file that matters here. */
 interface ZoneSettings {
-  readonly kubernetes: { readonly hardened?: boolean | undefined };
+  readonly kubernetes: ComponentSettings & { readonly hardened?: boolean | undefined };
   readonly signIn?: { readonly apiServer?: object | undefined } | undefined;
 }
 
@@ -15,6 +16,7 @@ export const imageSupportsHardening = (tags: Tags): boolean => tags[HARDENING_TA
 /** The key of the zone file that needs such an image, if any. */
 function keyThatNeedsSupport({ kubernetes, signIn }: ZoneSettings): string | undefined {
   if (kubernetes.hardened) return 'kubernetes.hardened';
+  if (componentsWithSettings(kubernetes).includes('apiServer')) return 'kubernetes.apiServer';
   return signIn?.apiServer === undefined ? undefined : 'signIn.apiServer';
 }
 

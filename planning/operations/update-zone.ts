@@ -2,7 +2,7 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
-import { withKubernetesDefaults, withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
+import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
@@ -91,9 +91,10 @@ export async function prepare(
     if (found !== undefined) await assertImageVersionsFit(aws, manifest, { spec, imageId }, found.bake);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
+    const kubernetes = { ...spec.kubernetes, version: manifest.spec.kubernetes.version };
     await assertImageAndInstanceTypesAvailable(
       aws,
-      { ...manifest, spec: withKubernetesSettings(manifest.spec, spec.kubernetes), imageId },
+      { ...manifest, spec: { ...manifest.spec, kubernetes }, imageId },
       joins,
       found,
     );

@@ -13,6 +13,7 @@ import { joinPhaseReportSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { DOMAIN, nodeFacts, requestsIn, SERVICE_CIDR, signRequests } from './machine-fixture.ts';
+import { extraApiServerFlagNames } from '../../domain/zone/spec/component-settings.ts';
 
 const PRIVATE_IP = '172.16.0.70';
 
@@ -28,7 +29,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
       },
     );
     assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 10/);
+    assert.match(stdout, /pass 11/);
   });
 } else {
   insideNamespace();
@@ -39,7 +40,14 @@ function insideNamespace(): void {
   const at = (path: string): string => director.at(path);
   const kubectlAs: Director['kubectlAs'] = (...args) => director.kubectlAs(...args);
   before(async () => {
-    director = await openDirector(PRIVATE_IP);
+    director = await openDirector(PRIVATE_IP, {
+      apiServer: {
+        'default-not-ready-toleration-seconds': 123,
+        // The tests below show that the unit's own plugins stay on.
+        'enable-admission-plugins': ['ExtendedResourceToleration'],
+        'watch-cache-sizes': 'limitranges#0',
+      },
+    });
   });
   after(() => director.stop());
 
@@ -75,6 +83,24 @@ function insideNamespace(): void {
       assert.match(await waitForOutput('get', 'configmap', 'kube-root-ca.crt', '-o', 'name'), /kube-root-ca/);
     },
   );
+
+  test('the API server applies extra flags, and has every flag that a zone file may set', () => {
+    const containers = [{ ...container, resources: { limits: { 'example.com/gpu': 1 } } }];
+    const pod = ['run', 'test', '--image=test', `--overrides=${JSON.stringify({ spec: { containers } })}`];
+    const { text } = kubectlAs(
+      '/etc/kubernetes/bootstrap.kubeconfig',
+      ...pod,
+      '--dry-run=server',
+      '-o=jsonpath={.spec.tolerations}',
+    );
+    assert.match(text, /"tolerationSeconds":123/);
+    assert.match(text, /"key":"example.com\/gpu"/);
+    const help = spawnSync(director.tools['kube-apiserver'] ?? '', ['--help'], { encoding: 'utf8' }).stdout;
+    assert.deepEqual(
+      extraApiServerFlagNames().filter((name) => !help.includes(` --${name} `)),
+      [],
+    );
+  });
 
   /** Writes a kubeconfig that uses another machine's certificate. */
   async function kubeconfigOf(role: 'worker' | 'border', id: string): Promise<string> {

@@ -48,8 +48,8 @@ after(async () => {
 const put = (Key: string, Body: string | Buffer) =>
   cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body }));
 
-async function tagImage(supportsHardening: boolean): Promise<void> {
-  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: '0.3.0', [HARDENING_TAG]: String(supportsHardening) };
+async function tagImage(supportsHardening: boolean, release = '0.3.0'): Promise<void> {
+  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: release, [HARDENING_TAG]: String(supportsHardening) };
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [cloud.front.sourceImageId], Tags }));
 }
@@ -128,6 +128,30 @@ test('"signIn.apiServer" replaces only the director, and lets it reach the provi
   assert.deepEqual(removedBy(request), ['director-0']);
   assert.match(request.plan, /\+ out tcp 8443 to 0\.0\.0\.0\/0 \(OpenID provider\)/);
   assert.throws(() => withSignIn({ groups: { platform: 'root' } }), /"cluster-admin", "edit" or "view"/);
+});
+
+test('extra kubelet and API server settings need an image of 0.4.0, and the plan says why machines are replaced', async () => {
+  const plain = specWith(undefined);
+  for (const [key, settings, role] of [
+    ['kubelet', { maxPods: 60 }, 'worker'],
+    ['apiServer', { v: 2 }, 'director'],
+  ] as const) {
+    const spec = { ...plain, kubernetes: { ...plain.kubernetes, [key]: settings } };
+    const remedy = new RegExp(`supports "kubernetes.${key}".*zone update FILE --image`, 's');
+    await tagImage(true);
+    await assert.rejects(update(plain, spec), remedy);
+    await assert.rejects(
+      prepareCreateZoneFromSpec(sources, { spec: { ...spec, zone: 4 } }, 'zone.yaml'),
+      remedy,
+    );
+    await tagImage(true, '0.4.0');
+    const request = await update(plain, spec);
+    assert.deepEqual(removedBy(request), [`${role}-0`]);
+    assert.match(
+      request.plan,
+      new RegExp(`${role}s are replaced to change their configuration: ${key}$`, 'm'),
+    );
+  }
 });
 
 test('the audit log is read in order and without repetitions, from the given time and zone on', async () => {

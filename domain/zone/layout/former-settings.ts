@@ -75,7 +75,7 @@ function differingKeys({ spec, facts }: ZoneManifest, role: MachineRole, former:
     const layout = zoneLayoutWithMachines(settings.spec, { ...facts, temporal: settings.temporal }, [
       machine,
     ]);
-    const { cluster, ...config } = machineConfig(layout, machine);
+    const { cluster, format: _, ...config } = machineConfig(layout, machine);
     // The image determines the versions that a machine runs.
     return { ...config, ...cluster, versions: undefined };
   };

@@ -6,6 +6,7 @@ import { machinesWithRole, type MachinePlan, type ZoneLayout } from './layout.ts
 import { apiServerSignInSetting, routerSignIn } from '../spec/sign-in.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 import { externalHostsSetting } from '../../machines/host-relay.ts';
+import { componentSettingsFor } from '../../machines/component-settings.ts';
 
 /**
  * The URL at which a machine reaches the Kubernetes API: a director's own API server, or a local proxy to all
@@ -23,7 +24,9 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
     ...(facts.genesis ? [facts.genesis.address] : []),
   ];
   const disks = DISK_DIRECTORIES.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
+  const componentSettings = componentSettingsFor(role, spec.kubernetes);
   return {
+    ...(componentSettings && { format: 2 }),
     zone,
     environment: spec.environment.domain,
     domain,
@@ -57,6 +60,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         token: `${domain}-discovery`,
         endpoints: slots.map((address) => `https://${address}:2389`),
       },
+      ...componentSettings,
       ...(role === 'director' && spec.kubernetes.encryptSecrets && { encryptSecrets: true }),
       ...(role !== 'border' && spec.kubernetes.hardened && { hardened: true }),
       ...(role === 'director' && apiServerSignInSetting(spec.signIn)),

@@ -20,6 +20,8 @@ const CHANGEABLE: readonly string[] = [
   'backups',
   'image',
   'kubernetes.version',
+  'kubernetes.kubelet',
+  'kubernetes.apiServer',
   ...MACHINE_KEYS.flatMap((key) => [`border.${key}`, `director.${key}`] as const),
   'director.etcdQuotaGib',
   'border.publicPorts',

@@ -5,6 +5,7 @@ import { REFINE_EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
 import { REGION_PATTERN } from '../../aws/partitions.ts';
 import { aclSchema } from './acl.ts';
 import { backupsSchema } from './backups.ts';
+import { apiServerSettingsSchema, kubeletSettingsSchema } from './component-settings.ts';
 import {
   AVAILABILITY_ZONE_COUNT,
   MAX_ENVIRONMENTS,
@@ -112,6 +113,8 @@ const kubernetes = z
     serviceCidr: privateCidrSchema(12, 24, '10.96.0.0/16').meta({
       description: 'Private CIDR block for Kubernetes Services, /12 to /24.',
     }),
+    kubelet: kubeletSettingsSchema,
+    apiServer: apiServerSettingsSchema,
     encryptSecrets: z.boolean().optional().meta({
       description:
         'Encrypt Secrets in etcd, and so in backups. It cannot be turned off again. Default: true for a new zone if its image supports it, unchanged for an existing zone.',

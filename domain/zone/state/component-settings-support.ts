@@ -1,0 +1,19 @@
+/** Whether the agents of an image apply `kubernetes.kubelet` and `kubernetes.apiServer`. */
+import { componentsWithSettings, type ComponentSettings } from '../../machines/component-settings.ts';
+import { isOlderRelease } from './border-activities.ts';
+import { zonewrightVersionOfImage, type Tags } from './releases.ts';
+
+/**
+ * Returns the "expected" text of a validation error if an image is known to lack support. A copied or shared image has
+ * no tags; if it is too old, its join agent refuses the format of `machine.json`.
+ */
+export function imageComponentSettingsProblem(
+  settings: ComponentSettings,
+  imageId: string,
+  tags: Tags,
+): string | undefined {
+  const [key] = componentsWithSettings(settings);
+  const release = zonewrightVersionOfImage(tags);
+  if (key === undefined || release === undefined || !isOlderRelease(release, '0.4.0')) return undefined;
+  return `an image that supports "kubernetes.${key}": ${imageId} was baked by ${release}. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
+}
