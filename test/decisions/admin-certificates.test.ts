@@ -9,6 +9,8 @@ import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import type { Run } from './run.ts';
 import { activeZone } from './zones.ts';
+import { application, read } from '../services/manifest-fixtures.ts';
+import { withServices } from './running-services.ts';
 
 function askForCertificate(): never {
   throw ApplicationFailure.nonRetryable('it needs a certificate', ADMIN_CERTIFICATE_NEEDED);
@@ -81,5 +83,45 @@ decisionTable(
       then: 'GateFailed',
       check: ({ cloud }) => assert.ok(cloud.calls.includes('etcd.snapshot') && !cloud.calls.includes(GRANT)),
     },
+  ],
+);
+
+const [{ web: spec }, running] = await Promise.all(
+  ['two', 'one'].map((version) => read(application('web', { labels: { version } }))),
+);
+const hardened = {
+  [GRANT]: ['first'],
+  ...Object.fromEntries(
+    ['manifests.check', 'manifests.settle', 'service-objects.create', 'service-objects.delete'].map(
+      (name) => [name, needs('first')],
+    ),
+  ),
+};
+
+decisionTable(
+  {
+    type: 'RollingServiceUpdate',
+    world: withServices(activeZone(), running),
+    input: { service: 'web', spec },
+  },
+  [
+    {
+      when: 'manifests are rolled in a hardened zone',
+      answers: hardened,
+      then: 'done',
+      gone: ['services/web/g1'],
+      left: ['services/web/g2'],
+    },
+    ...[
+      'service-objects.create services/web/objects/start',
+      'service-objects.create services/web/objects/traffic',
+      'service.watch',
+    ].map((aborted) => ({
+      when: `that roll is aborted during ${aborted}`,
+      answers: hardened,
+      aborted,
+      then: 'Aborted',
+      message: /everything was undone/,
+    })),
   ],
 );

@@ -26,11 +26,18 @@ const nothing = (): undefined => undefined;
 /** Responses for services in a zone in which every wait ends at once. */
 export const serviceResponses: Pick<
   Responses,
-  Extract<keyof Responses, `service.${string}` | 'services.look' | 'services.projected' | 'services.routed'>
+  Extract<
+    keyof Responses,
+    `${'service' | 'manifests'}.${string}` | 'services.look' | 'services.projected' | 'services.routed'
+  >
 > = {
   'service.look': ({ service }, world) => describeService(world, service),
   'services.look': ({ services }, world) =>
     Object.fromEntries(services.map((service) => [service, describeService(world, service)])),
+  'manifests.deliver': nothing,
+  'manifests.check': nothing,
+  'manifests.checkPods': () => [],
+  'manifests.settle': ({ service }, world) => world.forget('service-objects', service),
   'services.projected': nothing,
   'services.routed': nothing,
   'service.instances': () => [],
