@@ -26,6 +26,9 @@ export function withReleasedHash<Plan>(compute: () => Plan): Plan {
   }
 }
 
+/** True inside `withReleasedHash`, where a plan must not contain what those clients would not have shown. */
+export const isPlanningForReleasedClient = (): boolean => hashedFormOf === withReleasedSummary;
+
 /** Computes a plan, with the hash of an older client if that is the one that was approved. */
 export function planForApproval<Plan extends Hashed | { readonly outline: Hashed }>(
   { approvedPlan }: { readonly approvedPlan?: string | undefined },

@@ -66,8 +66,9 @@ type Rules = PlanOf<'security-group-rules'>;
 export function securityGroupRuleLines(plan: unknown): string[] {
   const { ingress, egress } = plan as Rules;
   const line = (way: string, side: string) => (rule: Rules['ingress'][number]) => {
-    const { protocol, fromPort, peer, description } = rule;
-    const what = protocol === '-1' ? 'everything' : `${protocol} ${fromPort}`;
+    const { protocol, fromPort, toPort, peer, description } = rule;
+    const ports = toPort === fromPort ? fromPort : `${fromPort}-${toPort}`;
+    const what = protocol === '-1' ? 'everything' : `${protocol} ${ports}`;
     return `${way} ${what} ${side} ${'cidr' in peer ? peer.cidr : peer.securityGroupId} (${description})`;
   };
   return [...ingress.map(line('in', 'from')), ...egress.map(line('out', 'to'))];

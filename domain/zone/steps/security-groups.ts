@@ -27,6 +27,7 @@ import {
   type PlannedSecurityGroupRule,
   type SecurityGroupRuleSet,
 } from './rules.ts';
+import { isPlanningForReleasedClient } from '../../plan-hash.ts';
 
 const ETCD_CLIENT = 2379;
 const ETCD_PEER = 2380;
@@ -135,6 +136,12 @@ function openIdProviderEgress({ spec: { signIn } }: ZoneLayout): PlannedSecurity
   return [80, 443].includes(port) ? [] : [tcpRule(port, ANY_IPV4_PEER, 'OpenID provider')];
 }
 
+/** A pod on the host network listens on its node's address. `COMMON` already allows port 443. */
+const HOST_NETWORK_WEBHOOKS: PlannedSecurityGroupRule = {
+  ...tcpRule(1024, securityGroupPeer('worker'), 'webhooks on the host network'),
+  toPort: 65_535,
+};
+
 function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
   const members = [
     tcpRule(ETCD_CLIENT, securityGroupPeer('director'), 'etcd clients'),
@@ -166,6 +173,7 @@ function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
       ...logs(layout, securityGroupPeer('border')),
       tcpRule(KUBELET, securityGroupPeer('worker'), 'kubelet: exec and logs'),
       allTrafficRule(pods(layout), 'pods: webhooks and aggregated APIs'),
+      ...(isPlanningForReleasedClient() ? [] : [HOST_NETWORK_WEBHOOKS]),
     ],
   };
 }
