@@ -62,12 +62,12 @@ export class NetnsServerProcess {
     this.#child?.kill(signal);
   }
 
-  async close(): Promise<void> {
+  async close(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     this.#closing = true;
     const child = this.#child;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
     const ended = once(child, 'exit');
-    child.kill('SIGKILL');
+    child.kill(signal);
     await ended;
   }
 

@@ -1,5 +1,10 @@
 /** The simulated internet: a namespace that connects VPCs (by Elastic IP), name servers, service addresses and the host. */
-import { AWS_SERVICE_ADDRESS, SERVICE_CIDR, TEMPORAL_SERVICE_ADDRESS } from './model.ts';
+import {
+  AWS_SERVICE_ADDRESS,
+  SERVICE_CIDR,
+  TEMPORAL_SERVICE_ADDRESS,
+  PRIVATE_NETWORK_CIDR,
+} from './model.ts';
 import type { NetworkModel, SandboxAddresses, VpcModel } from './model.ts';
 import {
   LINK_TO_LOCAL_HOST,
@@ -61,6 +66,7 @@ function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): str
         'iifname "lo" accept',
         'ct state established,related accept',
         `ip daddr { ${SERVICE_CIDR}, ${addresses.nameServerCidr} } accept`,
+        `ip daddr ${PRIVATE_NETWORK_CIDR} ip saddr != ${addresses.elasticCidr} accept`,
         'drop',
       ]),
       declareNftChain('forward', 'filter hook forward priority filter', [
@@ -85,7 +91,7 @@ function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): Rever
       add: `route replace ${host}/32 via ${addresses.computer} dev ${LINK_TO_LOCAL_HOST}`,
     })),
     // Any address of these blocks can be bound here without being added first.
-    ...[SERVICE_CIDR, addresses.nameServerCidr].map((cidr) => ({
+    ...[SERVICE_CIDR, PRIVATE_NETWORK_CIDR, addresses.nameServerCidr].map((cidr) => ({
       add: `route replace local ${cidr} dev lo`,
     })),
     // Drop traffic to unassigned addresses.

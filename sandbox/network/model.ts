@@ -52,6 +52,7 @@ export interface RouteModel {
     | { readonly kind: 'internet-gateway' }
     | { readonly kind: 'nat-gateway'; readonly id: string }
     | { readonly kind: 'interface'; readonly id: string }
+    | { readonly kind: 'private-network' }
     | { readonly kind: 'blackhole' };
 }
 
@@ -128,6 +129,12 @@ export const ROOT_NAME_SERVER_ADDRESS = '198.18.255.53';
 export const RESOLVER_SERVICE_ADDRESS = '198.18.255.54';
 /** The block that holds the simulated internet's service addresses. The host has no route to it. */
 export const SERVICE_CIDR = '198.18.255.0/24';
+
+/**
+ * The network behind every transit gateway and peering connection. Its servers listen in the internet namespace, but
+ * neither an internet gateway nor a NAT gateway leads to them.
+ */
+export const PRIVATE_NETWORK_CIDR = '10.254.0.0/24';
 
 export interface Network {
   /** Reconciles the host with the model and resolves once it is in effect. Idempotent. Callers serialize calls. */

@@ -58,6 +58,8 @@ function nextHop(
       return vpc.internetGateway
         ? `via ${internetLinkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`
         : undefined;
+    case 'private-network':
+      return `via ${internetLinkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`;
     case 'nat-gateway':
       if (!gateways.some((gateway) => gateway.id === target.id)) return undefined;
       return `via ${internetLinkAddresses(target.id).internet} dev ${linkNameForNatGateway(target.id)} onlink`;

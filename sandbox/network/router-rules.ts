@@ -1,6 +1,6 @@
 /** The nftables rules of a VPC router: NAT, source/destination checks and security groups. */
 import { subnetAddress } from './addresses.ts';
-import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
+import { RESOLVER_SERVICE_ADDRESS, PRIVATE_NETWORK_CIDR } from './model.ts';
 import type { InterfaceModel, NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
 import { INTERNET_LINK, linkNameForEni, internetLinkAddresses, linkNameForNatGateway } from './names.ts';
 import { renderNetworkAcls } from './network-acls.ts';
@@ -89,6 +89,7 @@ function renderTranslation(vpc: VpcModel, gateways: readonly NatGatewayModel[]):
     declareNftChain('translate-out', 'nat hook postrouting priority srcnat', [
       `oifname "${INTERNET_LINK}" ip daddr ${RESOLVER_SERVICE_ADDRESS} snat to ${internetLinkAddresses(vpc.id).router}`,
       `oifname "${INTERNET_LINK}" snat to ip saddr map @elastic-out`,
+      `oifname "${INTERNET_LINK}" ip daddr ${PRIVATE_NETWORK_CIDR} ip saddr { ${vpc.cidrs.join(', ')} } snat to ${internetLinkAddresses(vpc.id).router}`,
       ...gateways.map(
         (gateway) => `oifname "${linkNameForNatGateway(gateway.id)}" snat to ${gateway.publicIp}`,
       ),
@@ -120,8 +121,8 @@ function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[
     `oifname @${NFT_SET_OF_DISCONNECTED_LINKS} drop`,
     'iifname @checked iifname . ip saddr != @owners drop',
     'oifname @checked oifname . ip daddr != @owners drop',
-    // An internet gateway drops traffic from interfaces without a public address. Resolver traffic is exempt.
-    `oifname "${INTERNET_LINK}" ip daddr != ${RESOLVER_SERVICE_ADDRESS} ip saddr != @public drop`,
+    // An internet gateway drops traffic from interfaces without a public address. The resolver and the private network only share its link.
+    `oifname "${INTERNET_LINK}" ip daddr != { ${RESOLVER_SERVICE_ADDRESS}, ${PRIVATE_NETWORK_CIDR} } ip saddr != @public drop`,
     // NAT gateways accept only VPC source addresses, so nodes must masquerade pod traffic.
     `oifname "n-*" ip saddr != { ${cidrs.join(', ')} } drop`,
     // Replies to connections that arrived through an Elastic IP cannot leave through a NAT gateway.

@@ -192,6 +192,22 @@ describe('sandbox network traffic', AS_ROOT, () => {
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/vpc-nat-gateway.html
+  test('the private network needs a route and an egress rule; an internet gateway does not lead there', async () => {
+    const url = 'http://10.254.0.9:5432';
+    await listen(network.internetNamespace(), 5432, '10.254.0.9');
+    const routes = [{ destination: '10.254.0.0/16', target: { kind: 'private-network' } as const }];
+    const routeTables = [model().routeTables[0], { id: 'rtb-private', vpcId: 'vpc-one', routes }];
+    await network.apply(model({ routeTables }));
+    assert.notEqual(await fetchFrom(at('b'), url), undefined);
+    assert.equal(await refusedFrom(at('a'), url), undefined);
+    await network.apply(
+      model({ routeTables, securityGroups: [{ id: 'sg-one', vpcId: 'vpc-one', ingress: [], egress: [] }] }),
+    );
+    assert.equal(await refusedFrom(at('b'), url), undefined);
+    await network.apply(model());
+    assert.equal(await refusedFrom(at('b'), url), undefined);
+  });
+
   test('a NAT gateway translates to its public address once it is available', async () => {
     const gateway = {
       id: 'nat-one',

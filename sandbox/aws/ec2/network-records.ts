@@ -168,6 +168,8 @@ function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
   if (gateway === 'local') return undefined;
   if (xmlText(route, 'state') === 'blackhole') return { kind: 'blackhole' };
   if (gateway?.startsWith('igw-') === true) return { kind: 'internet-gateway' };
+  if (xmlText(route, 'transitGatewayId') ?? xmlText(route, 'vpcPeeringConnectionId'))
+    return { kind: 'private-network' };
   const nat = xmlText(route, 'natGatewayId');
   if (nat !== undefined) return { kind: 'nat-gateway', id: nat };
   const id = xmlText(route, 'networkInterfaceId');

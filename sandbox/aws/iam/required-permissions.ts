@@ -93,6 +93,7 @@ const TOUCHED: Readonly<Record<string, readonly string[]>> = {
   DisassociateRouteTable: ['route-table'],
   CreateImage: ['image', 'snapshot'],
   CreateNatGateway: ['natgateway'],
+  CreateTransitGatewayVpcAttachment: ['transit-gateway-attachment'],
 };
 
 async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<RequiredPermission[]> {

@@ -45,7 +45,10 @@ async function listKind(world: SimulatedAccount, kind: Ec2ResourceKind): Promise
     const id = xmlText(item, kind.idField);
     if (id === undefined || isImplicit(world, kind, item)) return [];
     const state =
-      xmlText(item, 'instanceState', 'name') ?? xmlText(item, 'state') ?? xmlText(item, 'imageState');
+      xmlText(item, 'instanceState', 'name') ??
+      xmlText(item, 'state') ??
+      xmlText(item, 'imageState') ??
+      xmlText(item, 'status', 'code');
     if (state === 'terminated' || state === 'deleted') return [];
     const parent = kind.parentField === undefined ? undefined : xmlText(item, kind.parentField);
     const name = xmlText(item, 'groupName') ?? xmlText(item, 'name');

@@ -5,7 +5,7 @@ import { affectsOnlyUnbootedInstances } from '../ec2/hollow.ts';
 import type { Authorizer } from '../iam/access.ts';
 import type { Identities } from '../iam/identity.ts';
 import { parseSignature, sha256 } from '../iam/signature.ts';
-import { handleS3Request, type S3ProxyDependencies } from '../s3/proxy.ts';
+import { handleS3Request, type S3ProxyDependencies, readPublicObject } from '../s3/proxy.ts';
 import { redactedParameters, type CallLog } from './call-log.ts';
 import {
   middlewareHandlesAwsCall,
@@ -31,6 +31,8 @@ import {
 import type { EventualConsistencySimulator } from './stale-reads.ts';
 import type { SimulatedAccount } from './world.ts';
 import type { XmlObject } from './xml.ts';
+import { authorizeWebIdentity } from '../iam/web-identity.ts';
+import { assumeRole } from '../rules/sts.ts';
 
 /** The identity of the proxy's own reads. */
 const INTERNAL: CallerIdentity = { kind: 'admin', arn: 'internal', userId: 'internal' };
@@ -126,11 +128,7 @@ export class AwsProxyServer {
 
   async #respond(state: RequestState, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const claim = parseSignature(request.headers, state.query);
-    if (claim === undefined) {
-      state.service = state.path.length > 1 ? 's3' : 'ec2';
-      const code = state.service === 's3' ? 'AccessDenied' : 'MissingAuthenticationToken';
-      throw new AwsError(code, 'Request is missing Authentication Token', 403);
-    }
+    if (claim === undefined) return this.#respondUnsigned(state, request, response);
     state.service = claim.service;
     if (claim.service === 's3') return handleS3Request(this.#parts.s3, state, claim, request, response);
     const body = await readMessageBody(request);
@@ -166,6 +164,29 @@ export class AwsProxyServer {
     });
     state.status = answer.status;
     sendResponse(answer, call, response);
+  }
+
+  /** AssumeRoleWithWebIdentity is the only call that needs no signature. */
+  async #respondUnsigned(
+    state: RequestState,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const isForm = request.method === 'POST' && state.path === '/';
+    const params = isForm ? new URLSearchParams(String(await readMessageBody(request))) : state.query;
+    const action = params.get('Action');
+    if (action !== 'AssumeRoleWithWebIdentity') {
+      state.service = state.path.length > 1 ? 's3' : 'ec2';
+      const code = state.service === 's3' ? 'AccessDenied' : 'MissingAuthenticationToken';
+      throw new AwsError(code, 'Request is missing Authentication Token', 403);
+    }
+    state.service = 'sts';
+    state.action = action;
+    const { world, s3 } = this.#parts;
+    const token = await authorizeWebIdentity(world, (url) => readPublicObject(s3, url), params);
+    const answer = await assumeRole(world, { id: state.id, action, params }, token);
+    state.status = answer.status;
+    sendResponse(answer, state, response);
   }
 
   async #perform(call: AwsCall): Promise<AwsResponse> {

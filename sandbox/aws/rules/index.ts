@@ -28,6 +28,7 @@ import { ebsSnapshotEmulation } from './snapshots.ts';
 import { subnetEmulation } from './subnets.ts';
 import { ebsVolumeEmulation } from './volumes.ts';
 import { vpcEndpointEmulation } from './vpc-endpoints.ts';
+import { vpcConnectionEmulation } from './vpc-connections.ts';
 
 export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorMiddleware[] => [
   apiThrottlingEmulation(world),
@@ -55,6 +56,7 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   securityGroupEmulation(world),
   subnetEmulation(world),
   vpcEndpointEmulation(world),
+  vpcConnectionEmulation(world),
   ebsVolumeEmulation(world),
   defaultEbsKeyEmulation(),
   kmsKeyStateEmulation(world),

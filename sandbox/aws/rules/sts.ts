@@ -21,7 +21,14 @@ export function stsEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   };
 }
 
-async function assumeRole(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
+type StsCall = Pick<AwsCall, 'id' | 'action' | 'params'>;
+
+/** Opens a session for a call that has been authorized. @param more further fields of the response */
+export async function assumeRole(
+  world: SimulatedAccount,
+  call: StsCall,
+  more: XmlObject = {},
+): Promise<AwsResponse> {
   const roleArn = call.params.get('RoleArn') ?? '';
   const sessionName = call.params.get('RoleSessionName') ?? '';
   const roleName = roleArn.split('/').at(-1) ?? '';
@@ -35,6 +42,7 @@ async function assumeRole(world: SimulatedAccount, call: AwsCall): Promise<AwsRe
   );
   const arn = `arn:aws:sts::${world.accountId}:assumed-role/${roleName}/${sessionName}`;
   return stsResponse(call, {
+    ...more,
     AssumedRoleUser: { Arn: arn, AssumedRoleId: `${id}:${sessionName}` },
     Credentials: {
       AccessKeyId: accessKeyId,
@@ -45,7 +53,7 @@ async function assumeRole(world: SimulatedAccount, call: AwsCall): Promise<AwsRe
   });
 }
 
-function stsResponse(call: AwsCall, result: XmlObject): AwsResponse {
+function stsResponse(call: StsCall, result: XmlObject): AwsResponse {
   const fields = {
     '@xmlns': 'https://sts.amazonaws.com/doc/2011-06-15/',
     [`${call.action}Result`]: result,

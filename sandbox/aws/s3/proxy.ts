@@ -76,6 +76,22 @@ export async function handleS3Request(
   await reply(parts, state, operation, result, response);
 }
 
+/** Reads an object by its public URL, as an anonymous client. Returns `undefined` if S3 would refuse. */
+export async function readPublicObject(
+  { server, settings }: S3ProxyDependencies,
+  url: string,
+): Promise<string | undefined> {
+  const [, bucket = '', key = ''] = /^https:\/\/([^./]+)\.s3\.[\w-]+\.amazonaws\.com\/(.+)$/.exec(url) ?? [];
+  if (!settings.isPublic(bucket, key)) return undefined;
+  const { status, body } = await server.sendBuffered({
+    method: 'GET',
+    path: `/${bucket}/${key}`,
+    query: new URLSearchParams(),
+    headers: {},
+  });
+  return status === 200 ? body.toString() : undefined;
+}
+
 /** Names of simulated buckets that belong to other accounts or regions. S3 bucket names are global. */
 export const FOREIGN_BUCKETS = {
   private: 'backups',
@@ -269,7 +285,7 @@ export interface BucketSettingResponse {
 }
 
 async function reply(
-  parts: { readonly access: Authorizer; readonly settings: BucketSettings },
+  parts: S3ProxyDependencies,
   state: RequestState,
   operation: S3Operation,
   result: BucketSettingResponse | IncomingMessage,
@@ -284,7 +300,7 @@ async function reply(
   }
   if (operation.name === 'DeleteBucket' && result.statusCode === 204)
     parts.settings.removeBucket(operation.bucket);
-  await hideMissingObject(parts.access, state.identity, operation, result);
+  await hideMissingObject(parts, state.identity, operation, result);
   state.status = result.statusCode ?? 502;
   const region = operation.name === 'HeadBucket' ? parts.settings.regionOf(operation.bucket) : undefined;
   const located = region === undefined ? {} : { 'x-amz-bucket-region': region };
@@ -298,7 +314,7 @@ async function reply(
 
 /** S3 hides missing objects from callers that cannot list the bucket: they get 403 instead of 404. */
 async function hideMissingObject(
-  access: Authorizer,
+  { access, server }: S3ProxyDependencies,
   identity: CallerIdentity | undefined,
   operation: S3Operation,
   result: IncomingMessage,
@@ -312,6 +328,8 @@ async function hideMissingObject(
     return;
   const need = { action: 's3:ListBucket', resource: `arn:aws:s3:::${operation.bucket}` };
   if ((await access.verdict(identity, need, { 's3:prefix': operation.key })) === 'allowed') return;
+  // A missing bucket is reported to every caller.
+  if ((await head(server, `/${operation.bucket}`)).status === 404) return;
   result.resume();
   throw new AwsError('AccessDenied', 'Access Denied', 403);
 }

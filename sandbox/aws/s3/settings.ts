@@ -5,6 +5,8 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { AwsError } from '../proxy/call.ts';
+import { evaluatePolicies } from '../iam/policy.ts';
+import { parsePolicy } from '../iam/role-policies.ts';
 
 interface Setting {
   readonly missing: { readonly code: string; readonly message: string };
@@ -18,7 +20,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   lifecycle: {
     missing: { code: 'NoSuchLifecycleConfiguration', message: 'The lifecycle configuration does not exist' },
   },
-  // Stored but not enforced: only the account's own identities can reach the sandbox.
+  // Evaluated only for the documents that STS reads: otherwise only the account's identities can reach the sandbox.
   policy: { missing: { code: 'NoSuchBucketPolicy', message: 'The bucket policy does not exist' } },
   publicAccessBlock: {
     missing: {
@@ -67,6 +69,17 @@ export class BucketSettings {
     const kept = this.#kept[name] === undefined ? (initial ?? null) : this.#kept[name];
     if (kept === null) throw new AwsError(missing.code, missing.message, 404);
     return { status: 200, body: kept };
+  }
+
+  /** Whether the bucket's policy and its public access block allow an anonymous read of an object. */
+  isPublic(bucket: string, key: string): boolean {
+    const block = this.#kept[`${bucket}/publicAccessBlock`];
+    if (block === undefined || block?.includes('<RestrictPublicBuckets>true')) return false;
+    const Statement = [parsePolicy(this.#kept[`${bucket}/policy`] ?? undefined).Statement]
+      .flat()
+      .filter((one) => 'Principal' in one && one.Principal === '*');
+    const request = { action: 's3:GetObject', resource: `arn:aws:s3:::${bucket}/${key}`, context: {} };
+    return evaluatePolicies([{ Statement }], request) === 'allowed';
   }
 
   /** ARN of the bucket's customer-managed KMS key, or undefined if it uses S3-managed keys. */
