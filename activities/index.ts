@@ -83,6 +83,8 @@ import { servicesRecordQueries } from './service/record-queries.ts';
 import { sweepQueries } from './zone/sweep-queries.ts';
 import type { ActivitySettings } from './settings.ts';
 import type { createZoneMutations, createZoneQueries, ZoneHandlers } from './zone.ts';
+import { transitAttachmentHandler, vpcPeeringHandler } from './network/connection-handlers.ts';
+import { issuerKeysHandler } from './pki/issuer-keys-handler.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -101,6 +103,9 @@ export const createAwsHandlers = (
   'nat-gateway': natGatewayHandler(clients),
   'route-table': routeTableHandler(clients),
   route: routeHandler(clients),
+  'transit-attachment': transitAttachmentHandler(clients),
+  'vpc-peering': vpcPeeringHandler(clients),
+  'issuer-keys': issuerKeysHandler(clients, settings),
   's3-endpoint': s3EndpointHandler(clients),
   'security-group': securityGroupHandler(clients),
   'security-group-rules': securityGroupRulesHandler(clients),

@@ -18,6 +18,7 @@ import { sshdAgent } from './machines/ssh.ts';
 import { zoneWorker } from './machines/zone-worker.ts';
 import { nodeUser, routingTableWriterEtcdUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
 import { nodeName } from './pki/facts.ts';
+import { awsRolesAgent } from './machines/aws-roles.ts';
 
 const discoveryCertificate = (user: DiscoveryUser): AgentCertificate => ({
   authority: 'discovery',
@@ -120,6 +121,7 @@ export const AGENTS = {
   names: dnsServerAgent,
   'zone-worker': zoneWorker,
   'audit-log': auditLogAgent,
+  'aws-roles': awsRolesAgent,
   ...MONITORING_AGENTS,
   ...LOG_AGENTS,
 } as const satisfies Readonly<Record<string, Agent>>;

@@ -95,6 +95,8 @@ function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
         { what: 'load balancer', monthly: hourly(prices.loadBalancer && prices.loadBalancer + addresses) },
       ];
     }
+    case 'transit-attachment':
+      return [{ what: 'transit gateway attachment', monthly: undefined }];
     case 'elastic-ip':
       return [{ what: 'Elastic IP', monthly: hourly(prices.publicAddress) }];
     case 'hosted-zone':

@@ -112,6 +112,7 @@ export const routeHandler = ({
       ...('internetGatewayId' in target ? { GatewayId: target.internetGatewayId } : {}),
       ...('vpnGatewayId' in target ? { GatewayId: target.vpnGatewayId } : {}),
       ...('transitGatewayId' in target ? { TransitGatewayId: target.transitGatewayId } : {}),
+      ...('peeringId' in target ? { VpcPeeringConnectionId: target.peeringId } : {}),
       ...('natGatewayId' in target ? { NatGatewayId: target.natGatewayId } : {}),
       ...('networkInterfaceId' in target ? { NetworkInterfaceId: target.networkInterfaceId } : {}),
     });
@@ -135,7 +136,11 @@ const refOf = (plan: Plan) => ({ id: `${plan.routeTableId}/${plan.destination}` 
 
 /** Returns the id of a route's target. For a route to an instance, that is the id of its network interface. */
 const targetOf = (route: Route): string | undefined =>
-  route.NatGatewayId ?? route.NetworkInterfaceId ?? route.TransitGatewayId ?? route.GatewayId;
+  route.NatGatewayId ??
+  route.NetworkInterfaceId ??
+  route.TransitGatewayId ??
+  route.VpcPeeringConnectionId ??
+  route.GatewayId;
 
 /** Excludes deleted NAT gateways, which EC2 keeps listing for an hour. */
 const NOT_DELETED: Filter = { Name: 'state', Values: ['pending', 'available', 'failed', 'deleting'] };

@@ -41,6 +41,8 @@ import { parseCertificate } from './certificate.ts';
 import { machineStoreKeys } from './machine-document.ts';
 import { orderIn, signMachineAgain } from './machine-renewal.ts';
 import { deriveSecretboxKey } from './secrets-encryption.ts';
+import { publishIssuerKeys } from './issuer-keys-handler.ts';
+import { ISSUER_KEYS_STEP } from '../../domain/zone/steps/outside-steps.ts';
 
 type Clients = Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>;
 
@@ -72,6 +74,9 @@ export const rotationMutations = (
         });
         fingerprints[step] = parseCertificate(certificate).fingerprint;
       }
+      const isPublished = manifest.made.some(({ step, ref }) => step === ISSUER_KEYS_STEP && ref);
+      if (isPublished && rotation.targets.includes('service-account'))
+        await publishIssuerKeys(clients.s3, { bucket, zone: input.zone }, signalOf());
       return fingerprints;
     },
   ),

@@ -6,6 +6,7 @@ import { isExternalHostId } from '../../domain/hosts.ts';
 import { API_SERVER_FLAGS_VARIABLE } from '../../domain/machines/api-server.ts';
 import { apiServerFlags } from './api-server.ts';
 import { etcdQuotaVariables, type UnitFileReader } from './etcd-quota.ts';
+import { tokenIssuerVariables } from './aws-roles.ts';
 
 /** Environment variables for the image's systemd units, from instance metadata. */
 export const nodeEnvFile = (config: MachineConfig, facts: MachineMetadata): MachineFile =>
@@ -38,6 +39,7 @@ export const clusterEnvFile = (config: MachineConfig, units: UnitFileReader): Ma
     ZW_DISCOVERY_INITIAL_CLUSTER: cluster.discovery.initialCluster,
     ZW_DISCOVERY_INITIAL_STATE: cluster.discovery.initialState,
     ZW_DISCOVERY_TOKEN: cluster.discovery.token,
+    ...tokenIssuerVariables(config),
     ...etcdQuotaVariables(config, units),
     ...(flags.length > 0 && { [API_SERVER_FLAGS_VARIABLE]: flags }),
   });

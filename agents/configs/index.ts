@@ -22,6 +22,7 @@ import { oauth2ProxyConfigFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';
 import { kubeletConfig, kubeProxyConfig, cniConfig } from './worker.ts';
 import type { UnitFileReader } from './etcd-quota.ts';
+import { awsRolesWebhookFile } from './aws-roles.ts';
 
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
@@ -51,6 +52,7 @@ export function renderConfigFiles(input: ConfigFilesInput): readonly MachineFile
 const AGENT_FILES: Readonly<Record<string, (input: ConfigFilesInput) => readonly MachineFile[]>> = {
   alertmanager: ({ config, read }) => alertmanagerConfigFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
+  'aws-roles': ({ config }) => [awsRolesWebhookFile(config)],
   names: ({ config, facts }) => [coreDnsConfig(config, facts)],
   'network-policy': ({ config, profiles }) =>
     profiles

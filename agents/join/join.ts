@@ -46,6 +46,7 @@ import {
   unitsToRestartOnRenewal,
   systemdUnitsOf,
 } from './units.ts';
+import { assertApiServerTakesIssuer } from './token-issuer.ts';
 
 export interface JoinedMachine {
   readonly config: MachineConfig;
@@ -68,6 +69,7 @@ export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine
   await report.openTo(store, softwareOf(config, files.read(ROTATION_STEP_PATH)));
   await report.enter('hostname');
   setHostname(files, config, facts);
+  await assertApiServerTakesIssuer(machine, config);
   await assertApiServerCanEncrypt(machine, config);
   await hardenMachine(machine, config);
   const renewed = await obtainCertificates(machine, config, facts, store);

@@ -309,6 +309,8 @@ const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
   [/^ec2:.*InternetGateway/, 'internet-gateway/igw-0'],
   [/^ec2:.*NetworkAcl/, 'network-acl/acl-0'],
   [/^ec2:.*NetworkInterface/, 'network-interface/eni-0'],
+  [/^ec2:.*TransitGateway/, 'transit-gateway-attachment/tgw-attach-0'],
+  [/^ec2:.*VpcPeering/, 'vpc-peering-connection/pcx-0'],
   [/^ec2:.*VpcEndpoint/, 'vpc-endpoint/vpce-0'],
   [/^ec2:.*Vpc/, 'vpc/vpc-0'],
   [/^ec2:.*SecurityGroup/, 'security-group/sg-0'],

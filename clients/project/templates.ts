@@ -114,6 +114,8 @@ kubernetes:
 
 network:
   nat: single # or: per-availability-zone
+  egress: # what pods may connect to; without this key, only ports 80 and 443 and NTP
+    - cidr: 0.0.0.0/0 # or, for example: { cidr: 10.20.0.0/16, port: 5432 }
 
 border: # edge nodes
   instanceType: t3.small

@@ -284,6 +284,15 @@ export interface Documents {
   'payload-key/1': { readonly key: PayloadKeySettings };
   /** `completion`: the completion script for the given shell. */
   'completion/1': { readonly shell: string; readonly script: string };
+  /** `aws issuer`: the issuer of service account tokens. */
+  'issuer/1': {
+    /** The issuer's URL. */
+    readonly issuer: string;
+    /** The ARN of the IAM identity provider. */
+    readonly providerArn: string;
+    /** A role's trust policy, with the placeholders NAMESPACE and NAME for the service account. */
+    readonly trustPolicy: object;
+  };
   /** `aws policy`: IAM policies by worker role. */
   'policies/1': { readonly policies: Readonly<Record<string, object>> };
   /** `aws setup`: the planned or applied changes, and the resources that already existed. */

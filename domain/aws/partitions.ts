@@ -38,3 +38,16 @@ export const partitionOf = (region: string): string =>
 /** EC2's service principal in trust policies. Its suffix can differ from that of the endpoint. */
 export const ec2Principal = (region: string): string =>
   partitionOf(region) === 'aws-cn' ? 'ec2.amazonaws.com.cn' : 'ec2.amazonaws.com';
+
+const ENDPOINT_SUFFIXES: Readonly<Record<string, string>> = {
+  'aws-cn': 'amazonaws.com.cn',
+  'aws-eusc': 'amazonaws.eu',
+  'aws-iso': 'c2s.ic.gov',
+  'aws-iso-b': 'sc2s.sgov.gov',
+  'aws-iso-e': 'cloud.adc-e.uk',
+  'aws-iso-f': 'csp.hci.ic.gov',
+};
+
+/** The DNS suffix of a region's service endpoints. */
+export const endpointSuffixOf = (region: string): string =>
+  ENDPOINT_SUFFIXES[partitionOf(region)] ?? 'amazonaws.com';

@@ -14,6 +14,7 @@ import { SECRETS_KMS_KEY_ALIAS, storeKmsPolicyStatement } from '../store/keys.ts
 import { ebsKmsPolicyStatement } from '../aws/volume-keys.ts';
 import { CLOUD_ROLES, controllerPolicyStatements } from '../zone/spec/cloud-roles.ts';
 import { replicaWorkerStatements } from './replica-policies.ts';
+import { ISSUER_KEYS_KEY, tokenIssuerBucket } from '../aws/token-issuer.ts';
 
 export interface PolicyStatement extends PolicyResourceScope {
   readonly Effect: 'Allow' | 'Deny';
@@ -46,11 +47,19 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
         ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
         : []),
       ...(host === 'aws' ? [tagsAtCreation(place), ebsKmsPolicyStatement(place)] : []),
+      ...(host === 'aws' || host === 'pki' ? [issuerKeysStatement(place)] : []),
       ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place) : []),
       ...(host === 'zone' ? [] : payloadKeyStatements(place)),
     ],
   };
 }
+
+/** Allows publishing the service account keys of zones with `awsRoles`. */
+const issuerKeysStatement = (place: PolicyAccountContext): PolicyStatement => ({
+  Effect: 'Allow',
+  Action: ['s3:GetObject', 's3:PutObject'],
+  ...below({ ...place, bucket: tokenIssuerBucket(place.bucket) }, [ISSUER_KEYS_KEY]),
+});
 
 /** Allows decrypting the payload keys, and nothing else that the same KMS keys protect. */
 function payloadKeyStatements({ payloadKmsKeys = [] }: PolicyAccountContext): PolicyStatement[] {
@@ -128,6 +137,7 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
     'ec2:DescribeAvailabilityZones',
     'ec2:DescribeInstanceTypeOfferings',
     'ec2:DescribeInstanceTypes',
+    'ec2:DescribeTransitGateways',
     's3:GetBucketPolicy',
     's3:GetBucketPublicAccessBlock',
     's3:GetBucketVersioning',
@@ -227,7 +237,13 @@ const RULES: readonly Rule[] = [
       Condition: { StringEquals: { 'iam:PermissionsBoundary': permissionsBoundaryArn(place) } },
     }),
   ],
-  [/^iam:CreateServiceLinkedRole$/, to(arn('iam', ':ACCOUNT:role/aws-service-role/elasticloadbalancing.*'))],
+  [
+    /^iam:CreateServiceLinkedRole$/,
+    to(
+      arn('iam', ':ACCOUNT:role/aws-service-role/elasticloadbalancing.*'),
+      arn('iam', ':ACCOUNT:role/aws-service-role/transitgateway.*'),
+    ),
+  ],
   [
     /^iam:/,
     to(arn('iam', ':ACCOUNT:role/zonewright/*'), arn('iam', ':ACCOUNT:instance-profile/zonewright/*')),

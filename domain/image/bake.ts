@@ -48,6 +48,8 @@ export const bakeInputsSchema = z.strictObject({
     encryptsSecrets: z.literal(true).optional(),
     /** Set if the recipe's API server takes the flags that depend on the zone file. */
     supportsHardening: z.literal(true).optional(),
+    /** Set if the recipe's API server takes the issuer of its tokens from the join agent. */
+    supportsAwsRoles: z.literal(true).optional(),
   }),
 });
 export type BakeInputs = z.output<typeof bakeInputsSchema>;

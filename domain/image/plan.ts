@@ -7,6 +7,7 @@ import type { ImageFeature } from '../recipe.ts';
 import { storeKmsPolicyStatement } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
 import type { BakeInputs } from './bake.ts';
+import { AWS_ROLES_AGENT } from '../machines/aws-roles.ts';
 
 /** Image tag with the id of the bake (image build) that produced it. Images of every release have this tag. */
 export const BAKE_TAG = 'zonewright:bake';
@@ -129,8 +130,11 @@ const lineage = (
   ...(recipe.supportsHardening && { [HARDENING_TAG]: 'true' }),
 });
 
-const agentsIn = ({ lacks = [] }: BakeInputs['recipe']): readonly string[] => {
-  const without = lacks.flatMap((extra) => AGENTS_FOR[extra]);
+const agentsIn = ({ lacks = [], supportsAwsRoles }: BakeInputs['recipe']): readonly string[] => {
+  const without = [
+    ...lacks.flatMap((extra) => AGENTS_FOR[extra]),
+    ...(supportsAwsRoles ? [] : [AWS_ROLES_AGENT]),
+  ];
   return Object.keys(AGENTS).filter((agent) => !without.includes(agent));
 };
 

@@ -111,6 +111,7 @@ export interface AgentZoneSettings {
       }
     | undefined;
   readonly monitoring?: boolean | undefined;
+  readonly awsRoles?: boolean | undefined;
   /** True if the machine copies the API server's audit log to the zone store. */
   readonly auditLog?: boolean | undefined;
   /** Set if hosts outside EC2 are allowed to join the zone. */

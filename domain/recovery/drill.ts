@@ -107,7 +107,12 @@ function temporarySpec(
     ...spec,
     zone: number,
     image: { id: imageId },
-    network: { ...spec.network, cidr: temporaryVpcCidr(spec, number, zones) },
+    network: {
+      ...spec.network,
+      cidr: temporaryVpcCidr(spec, number, zones),
+      egress: undefined,
+      routes: undefined,
+    },
     border: { ...spec.border, loadBalancer: undefined },
     // Routers need this section to reach services over TLS. `facts.drill` stops the certificate orders.
     https: spec.https && { ...spec.https, domain: undefined, challenge: undefined },
@@ -115,6 +120,7 @@ function temporarySpec(
     resources: undefined,
     alerts: undefined,
     api: undefined,
+    awsRoles: undefined,
     backups: undefined,
     hosts: undefined,
     selfReplace: undefined,

@@ -48,6 +48,9 @@ import { snapshotCopy } from './snapshot-copy.ts';
 import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
+import { transitAttachment } from './transit-attachment.ts';
+import { vpcPeering } from './vpc-peering.ts';
+import { issuerKeys } from './issuer-keys.ts';
 
 /**
  * All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table.
@@ -61,6 +64,8 @@ export const resources = {
   'elastic-ip-association': elasticIpAssociation,
   'nat-gateway': natGateway,
   'route-table': routeTable,
+  'transit-attachment': transitAttachment,
+  'vpc-peering': vpcPeering,
   route,
   's3-endpoint': s3Endpoint,
   'security-group': securityGroup,
@@ -80,6 +85,7 @@ export const resources = {
   'dns-records': dnsRecords,
   'environment-names': environmentDnsRecords,
   authority,
+  'issuer-keys': issuerKeys,
   'machine-certificates': machineCertificates,
   'store-document': storeDocument,
   node,

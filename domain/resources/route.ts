@@ -12,6 +12,7 @@ export const route = defineResourceKind({
       z.strictObject({ natGatewayId: z.string() }),
       z.strictObject({ networkInterfaceId: z.string() }),
       z.strictObject({ transitGatewayId: z.string() }),
+      z.strictObject({ peeringId: z.string() }),
       z.strictObject({ vpnGatewayId: z.string() }),
     ]),
   }),

@@ -88,6 +88,7 @@ export async function prepareBakeRequest(
       ...testedVersions(recipe),
       release: ZONEWRIGHT_VERSION,
       ...(packed.encryptsSecrets && { encryptsSecrets: true }),
+      ...(packed.supportsAwsRoles && { supportsAwsRoles: true }),
       ...(packed.supportsHardening && { supportsHardening: true }),
     },
   };

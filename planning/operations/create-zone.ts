@@ -28,6 +28,8 @@ import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { outsideAccessLines, inheritOutsideAccess } from '../../domain/zone/operations/outside-access.ts';
+import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -57,14 +59,19 @@ export const readNewZoneSpec = (context: ZonewrightContext, file: UserDocument):
  * Plans the creation of a zone from a spec that is already loaded.
  *
  * @param file the name of the spec's source, for error messages
+ * @param predecessor the zone that the new one replaces or recovers
  * @throws {InvalidInput} if the spec is invalid
  */
 export async function prepareCreateZoneFromSpec(
   sources: RequestDependencies,
   read: LoadedZoneSpec,
   file: string,
+  predecessor?: ZoneManifest,
 ): Promise<OperationRequest<'CreateZone'>> {
-  return createZoneRequest(sources, await prepareNewZone(sources, read, file));
+  const { spec, notes } = predecessor
+    ? inheritOutsideAccess(read.spec, predecessor, sources.context.store.bucket)
+    : { spec: read.spec, notes: [] };
+  return createZoneRequest(sources, { ...(await prepareNewZone(sources, { ...read, spec }, file)), notes });
 }
 
 /** Checks that the zone can be created, and gathers what its plan needs. @throws {InvalidInput} */
@@ -82,6 +89,7 @@ export async function prepareNewZone(
   return withAws(context, async (aws) => {
     mustBeNew(await readZoneManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
     assertNoCidrOverlap(file, read.spec, await listZoneManifests(aws, context.store.bucket));
+    await assertOutsideAccessPossible(aws, { file, spec: read.spec, bucket: context.store.bucket });
     return {
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
       prices,
@@ -102,6 +110,8 @@ export interface PricedZone extends PreparedZone {
   readonly prices: PriceList;
   /** True if the zone file has no zone number, so the first free number was chosen. */
   readonly isFirstFree: boolean;
+  /** Further notes for the plan. */
+  readonly notes?: readonly string[];
 }
 
 /** @throws {ClientError} if the zone exists, even partly */
@@ -114,7 +124,8 @@ function mustBeNew(existing: ZoneManifest | undefined): void {
   });
 }
 
-const surroundingsOf = ({ naming, quotas, spec }: PricedZone): PlanPrintContext => ({
+const surroundingsOf = ({ naming, quotas, spec, facts }: PricedZone): PlanPrintContext => ({
+  outside: outsideAccessLines(spec, facts.bucket),
   version: spec.kubernetes.version,
   naming,
   quotas: formatQuotaUsage(quotas),
@@ -187,8 +198,10 @@ const notesOn = ({
   imageId,
   imageOwner,
   isFirstFree,
+  notes = [],
 }: PricedZone): string =>
   [
+    ...notes.map((note) => `note: ${note}\n`),
     ...(kubernetes.networkPolicy === undefined
       ? [
           'note: NetworkPolicies will not be enforced, because the image is not known to support "kubernetes.networkPolicy"\n',

@@ -45,7 +45,7 @@ export async function prepare(
   const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
   const secrets = [signInSecretName(zoneName(read.spec.zone))];
   const source = await findRecoverySource(context, { ...wanted, secrets });
-  const creation = await prepareCreateZoneFromSpec(sources, read, documentName(file));
+  const creation = await prepareCreateZoneFromSpec(sources, read, documentName(file), source.manifest);
   const { spec, facts } = newZoneOf(creation);
   const manifest = plannedManifest(planZone(spec, facts, nodeUserData), spec, facts);
   const [images, { names }] = await withAws(context, (aws) =>

@@ -43,6 +43,7 @@ import {
   findRemovedApiUses,
 } from '../updates/kubernetes-upgrade.ts';
 import { findMissingAutomation } from '../../domain/missing-automation.ts';
+import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -88,6 +89,13 @@ export async function prepare(
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
     const planned = (id: string) => planUpdate(manifest, { ...wanted, imageId: id }, nodeUserData);
     const update = planned(imageId);
+    if (update.outside?.create.length)
+      await assertOutsideAccessPossible(aws, {
+        file,
+        spec,
+        bucket: context.store.bucket,
+        made: manifest.made,
+      });
     if (found !== undefined) await assertImageVersionsFit(aws, manifest, { spec, imageId }, found.bake);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
@@ -200,7 +208,8 @@ function requestOf(
   const { rules, moves, hash } = plan;
   const hasNoResourceChanges =
     rules.length + moves.length + plan.labels.length === 0 &&
-    (plan.watch ?? plan.backups ?? plan.tags ?? plan.settings ?? plan.encryption) === undefined;
+    (plan.watch ?? plan.backups ?? plan.tags ?? plan.settings ?? plan.encryption ?? plan.outside) ===
+      undefined;
   const machines = hasNoResourceChanges
     ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
     : updatePlanText(plan, manifest, consequences, [

@@ -63,7 +63,7 @@ export async function prepare(
     const expected = `a number other than that of the zone being replaced; ${free} is free`;
     throw new InvalidInput(where, [{ path: 'zone', value: read.spec.zone, expected }]);
   }
-  const creation = await prepareCreateZoneFromSpec(sources, read, where);
+  const creation = await prepareCreateZoneFromSpec(sources, read, where, manifest);
   const inCluster = await (loseVolumes ? tryListClusterResources : assertNoVolumeIsLost)(
     sources,
     manifest.zone,

@@ -26,6 +26,7 @@ import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './validate.ts';
 import { readRecipe, type ReadRecipeOptions } from './read-recipe.ts';
 import { collectRecipeFiles, type ToolResolver } from './sources.ts';
+import { takesTokenIssuer } from '../../domain/machines/aws-roles.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
@@ -43,6 +44,8 @@ export interface PackedRecipe {
   readonly lacks: readonly ImageFeature[];
   readonly encryptsSecrets: boolean;
   readonly supportsHardening: boolean;
+  /** Whether the recipe's API server takes the issuer of its tokens from the join agent. */
+  readonly supportsAwsRoles: boolean;
   /** The recipe's identity: a SHA-256 over the paths, modes and contents of all its files. */
   readonly digest: string;
   readonly archivePath: string;
@@ -84,6 +87,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
     lacks,
     encryptsSecrets: hasEncryptionFlags(apiServerCommand),
     supportsHardening: takesZoneFlags(apiServerCommand),
+    supportsAwsRoles: takesTokenIssuer(apiServerCommand),
     digest,
     archivePath,
     ...packed,
@@ -95,7 +99,7 @@ export async function checkRecipeOffline(
   folder: string,
   extras: readonly ImageFeature[],
   options: ReadRecipeOptions,
-): Promise<Pick<PackedRecipe, 'recipe' | 'encryptsSecrets' | 'supportsHardening'>> {
+): Promise<Pick<PackedRecipe, 'recipe' | 'encryptsSecrets' | 'supportsHardening' | 'supportsAwsRoles'>> {
   const { recipe, layers, document } = await readRecipe(folder, options);
   const file = join(folder, 'recipe.yaml');
   const [, command] = await validateDocument(file, document, [
@@ -106,7 +110,12 @@ export async function checkRecipeOffline(
       return apiServerCommandOfRecipe(sources);
     },
   ]);
-  return { recipe, encryptsSecrets: hasEncryptionFlags(command), supportsHardening: takesZoneFlags(command) };
+  return {
+    recipe,
+    encryptsSecrets: hasEncryptionFlags(command),
+    supportsHardening: takesZoneFlags(command),
+    supportsAwsRoles: takesTokenIssuer(command),
+  };
 }
 
 /** Drops a recipe's files that belong to unselected optional features, so that they do not affect the digest. */

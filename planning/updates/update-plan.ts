@@ -18,6 +18,7 @@ import type { MachineChange } from '../request.ts';
 import { formatTable } from '../text/table.ts';
 import { UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
+import { outsideAccessUpdateLines } from '../../domain/zone/operations/outside-access.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
@@ -53,6 +54,7 @@ export function updatePlanText(
     ...backupsChangeLines(plan.backups ?? {}),
     ...(plan.tags === undefined ? [] : [`tags: ${labelsText(plan.tags)}`]),
     ...plan.labels.map(({ machine, labels }) => `labels of ${machine}: ${labelsText(labels)}`),
+    ...(plan.outside === undefined ? [] : outsideAccessUpdateLines(plan.outside)),
     ...rules.flatMap((one) => [
       one.kind === 'load-balancer' ? 'load balancer ports:' : `security group rules of ${one.owner.role}s:`,
       ...ruleDiffLines(one).map((line) => `  ${line}`),

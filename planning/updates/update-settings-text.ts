@@ -41,6 +41,7 @@ export async function settingChangeLines(
     ...(changed.includes('alerts')
       ? [`alerts change; receivers: ${receivers(before)} → ${receivers(spec)}`]
       : []),
+    ...(changed.includes('awsRoles') ? [awsRolesLine(spec)] : []),
     ...sectionLines('https', before.https, spec.https),
     ...(changed.includes('https') ? await httpsNotes(manifest, spec, readZoneState) : []),
     ...sectionLines('signIn', before.signIn, spec.signIn),
@@ -51,6 +52,11 @@ export async function settingChangeLines(
     ...(temporal ? sectionLines('zone proxy', facts?.temporal, temporal) : []),
   ];
 }
+
+const awsRolesLine = ({ awsRoles }: ZoneSpec): string =>
+  awsRoles
+    ? 'awsRoles is turned on; a running pod gets its role only when it is created again'
+    : 'awsRoles is turned off; pods lose their roles when their credentials expire';
 
 function sectionLines(name: string, before: Fields | undefined, after: Fields | undefined): string[] {
   if (before === undefined || after === undefined)

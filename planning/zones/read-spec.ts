@@ -17,6 +17,7 @@ import type { PackedRecipe } from '../recipes/pack.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { parsePositiveDurationMs } from '../input/duration.ts';
 import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
+import { UNIT_THAT_TAKES_TOKEN_ISSUER } from '../../domain/machines/aws-roles.ts';
 
 export interface LoadedZoneSpec {
   readonly spec: ZoneSpec;
@@ -144,17 +145,23 @@ async function findRecipeFolder(document: unknown, path: string): Promise<string
   throw new InvalidInput(path, [{ path: 'image.recipe', value: recipe, expected }]);
 }
 
-export type RecipeFeatures = Pick<PackedRecipe, 'recipe' | 'encryptsSecrets' | 'supportsHardening'>;
+export type RecipeFeatures = Pick<
+  PackedRecipe,
+  'recipe' | 'encryptsSecrets' | 'supportsHardening' | 'supportsAwsRoles'
+>;
 
 /** @throws {InvalidInput} if the recipe's image lacks the Kubernetes version or a feature that the zone file asks for */
 export function assertRecipeSuitsZone(
   spec: ZoneSpec,
-  { recipe, encryptsSecrets, supportsHardening }: RecipeFeatures,
+  { recipe, encryptsSecrets, supportsHardening, supportsAwsRoles }: RecipeFeatures,
   file: string,
 ): void {
   const expected =
     kubernetesVersionMismatch(testedKubernetesVersion(recipe), spec.kubernetes.version) ??
     (spec.kubernetes.encryptSecrets && !encryptsSecrets ? RECIPE_THAT_ENCRYPTS : undefined) ??
+    (spec.awsRoles && !supportsAwsRoles
+      ? `a recipe that supports "awsRoles": its kube-apiserver.service needs ${UNIT_THAT_TAKES_TOKEN_ISSUER}`
+      : undefined) ??
     recipeHardeningProblem(spec, supportsHardening);
   if (expected !== undefined)
     throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);

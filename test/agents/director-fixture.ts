@@ -27,17 +27,25 @@ const SERVERS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] 
 const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';
 const BOOTSTRAP = 'zonewright-bootstrap.service';
 /**
- * Units that are skipped. The bootstrap script has hard-coded paths, so its kubectl command is run instead. The other
- * is Debian's sshd, which `test/zone/people` tests on machines.
+ * Units that are skipped. The bootstrap script has hard-coded paths, so its kubectl command is run instead. Debian's
+ * sshd is tested on machines, by `test/zone/people`, and `aws-roles.test.ts` starts the webhook itself.
  */
-const SKIPPED_UNITS: readonly string[] = [BOOTSTRAP, 'zonewright-ssh.service'];
+const SKIPPED_UNITS: readonly string[] = [
+  BOOTSTRAP,
+  'zonewright-ssh.service',
+  'zonewright-aws-roles.service',
+];
 
 export type Director = Awaited<ReturnType<typeof openDirector>>;
 
 /** @param settings overrides of `cluster` in the director's `machine.json` */
-export async function openDirector(privateIp: string, settings: Partial<MachineConfigInput['cluster']> = {}) {
+export async function openDirector(
+  privateIp: string,
+  settings: Partial<MachineConfigInput['cluster']> = {},
+  more: object = {},
+) {
   const config = machineConfig('director', privateIp);
-  const machine = makeRoot({ ...config, cluster: { ...config.cluster, ...settings } });
+  const machine = makeRoot({ ...config, ...more, cluster: { ...config.cluster, ...settings } });
   const facts = nodeFacts(privateIp);
   const running = new Map<string, ChildProcess>();
   const tools: Readonly<Record<string, string>> = await obtainAllTools([
@@ -98,7 +106,8 @@ export async function openDirector(privateIp: string, settings: Partial<MachineC
     const variables = readVariables(...files);
     const [command = '', ...args] = unitCommand(unit, variables).map(localPath);
     const log = openSync(join(machine.root, `${unit}.log`), 'a');
-    const env = { ...process.env, ...variables };
+    const roots = variables['SSL_CERT_FILE'];
+    const env = { ...process.env, ...variables, ...(roots && { SSL_CERT_FILE: at(roots) }) };
     const child = spawn(command, args, { env, stdio: ['ignore', log, log] });
     closeSync(log);
     running.set(unit, child);

@@ -88,13 +88,14 @@ test('planBake() boots no machine before it can reach the store', () => {
 });
 
 test('an image is tagged with the agents whose programs it contains', () => {
-  const agents = (lacks?: ('monitoring' | 'signIn')[]) => {
-    const recipe = { ...content.recipe, ...(lacks && { lacks }) };
+  const agents = (lacks?: ('monitoring' | 'signIn')[], more: object = { supportsAwsRoles: true }) => {
+    const recipe = { ...content.recipe, ...more, ...(lacks && { lacks }) };
     const [image] = planBake({ ...input, content: { ...content, recipe } }).image;
     const { lineage } = image!.plan as { lineage: Record<string, string> };
     return lineage[AGENTS_TAG]?.split(' ');
   };
   assert.deepEqual(agents(), Object.keys(AGENTS));
+  assert.ok(!agents([], {})?.includes('aws-roles'));
   const left = agents(['monitoring']) ?? [];
   assert.ok(left.includes('sign-in') && left.includes('presence'));
   for (const agent of ['prometheus', 'alertmanager', 'pod-logs']) assert.ok(!left.includes(agent), agent);

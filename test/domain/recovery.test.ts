@@ -215,6 +215,11 @@ suite('a drill', () => {
     signIn: SIGN_IN,
     monitoring: true,
     alerts: [{ webhook: 'https://alerts.example.com/' }],
+    awsRoles: true,
+    network: {
+      egress: [{ cidr: '0.0.0.0/0' }],
+      routes: [{ cidr: '10.30.0.0/16', transitGateway: 'tgw-11111111' }],
+    },
     selfReplace: {},
     backups: { every: '1h', drill: { every: '7d' } },
     resources: [{ name: 'ebs', path: 'ebs.yaml', role: 'ebs-csi' }],
@@ -233,6 +238,9 @@ suite('a drill', () => {
       return {
         isOpen: ingressRuleLines(zone).some((line) => line.includes('0.0.0.0/0')),
         hasBalancer: zone.steps.some(({ kind }) => kind === 'load-balancer'),
+        hasEgressRules: JSON.stringify(zone.steps).includes('network.egress'),
+        hasRoutes: zone.steps.some(({ kind }) => kind === 'transit-attachment'),
+        hasAwsRoles: zone.steps.some(({ kind }) => kind === 'issuer-keys'),
         changesEc2: actions.some((action) => action.startsWith('ec2:')),
         changesDns: actions.some((action) => action.startsWith('route53:')),
         isWatched: zone.selfReplace !== undefined,

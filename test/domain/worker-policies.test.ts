@@ -6,7 +6,12 @@ import { arnsForPolicySimulation } from '../../clients/doctor/permissions.ts';
 import { iamPolicyNamesFor, WORKER_ROLES, type IamPolicyName } from '../../domain/aws/worker-roles.ts';
 import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
-import { workerPolicy, type Policy, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
+import {
+  workerPolicy,
+  type Policy,
+  type PolicyStatement,
+  managedPolicies,
+} from '../../domain/iam/worker-policies.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { matchesPattern } from '../../sandbox/aws/proxy/call.ts';
 import reference from '../../sandbox/aws/iam-actions.json' with { type: 'json' };
@@ -66,7 +71,9 @@ suite(
     for (const host of iamPolicyNamesFor())
       test(host, () => {
         const policy = workerPolicy(host, { ...place, replica });
-        assert.ok(JSON.stringify(policy).length <= MAX_POLICY_LENGTH);
+        const parts = Object.values(managedPolicies(host, { ...place, replica }));
+        assert.equal(parts.length, host === 'aws' ? 2 : 1);
+        assert.ok(parts.every((part) => JSON.stringify(part).length <= MAX_POLICY_LENGTH));
         assert.deepEqual(policy.Statement.flatMap(faultsOf), []);
       });
   },

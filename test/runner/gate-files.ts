@@ -28,6 +28,7 @@ export const GATE_FILES = {
     'test/agents/discovery-scale.test.ts': 0.6,
     'test/agents/discovery.test.ts': 1.4,
     'test/agents/dns-challenge.test.ts': 0.5,
+    'test/agents/aws-roles.test.ts': 0.5,
     'test/agents/hardening.test.ts': 0.5,
     'test/agents/https.test.ts': 2.5,
     'test/agents/kept-logs.test.ts': 0.4,

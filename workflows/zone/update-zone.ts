@@ -2,6 +2,7 @@
  * UpdateZone: makes a zone match its zone file.
  *
  * 1. Back up etcd, if the plan says so.
+ *    Change routes and published keys: see `manifest/outside-access.ts`.
  *    If the Kubernetes version changes, replace the first director next: see `manifest/upgrade-kubernetes.ts`.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
@@ -34,6 +35,7 @@ import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
 import { setWayBackAfterUpgrade, upgradeFirstDirector } from '../manifest/upgrade-kubernetes.ts';
 import { applyBackupsChange } from '../manifest/backup-settings.ts';
+import { updateOutsideAccess } from '../manifest/outside-access.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -56,6 +58,8 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
     const { outline, done, labelled } =
       (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
     if (outline.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, outline.kubernetes);
+    if (outline.changesOutside && labelled !== undefined && operation.carriedState === undefined)
+      await continueAsNewIfHistoryIsLong(operation, { outline, done, labelled } satisfies Checkpoint);
     if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
     const { moves } = outline;
     for (let at = done; at < moves.length;) {
@@ -86,6 +90,7 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const outline = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
   await obtainPlanApproval(operation, outline.hash, `update ${outline.domain} to match its zone file`);
   const backup = outline.backsUp ? await backUpEtcd(operation, input) : undefined;
+  if (outline.changesOutside) await updateOutsideAccess(operation, input);
   if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
   if (outline.kubernetes?.firstMoves === undefined) return { outline, done: 0, labelled: 0 };
   const kubernetes = { ...outline.kubernetes, backup };

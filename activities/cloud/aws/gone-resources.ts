@@ -10,6 +10,8 @@ import {
   DescribeInternetGatewaysCommand,
   DescribeNatGatewaysCommand,
   DescribeNetworkAclsCommand,
+  DescribeTransitGatewayVpcAttachmentsCommand,
+  DescribeVpcPeeringConnectionsCommand,
   DescribeNetworkInterfacesCommand,
   DescribeRouteTablesCommand,
   DescribeSecurityGroupsCommand,
@@ -53,6 +55,20 @@ const TYPES: Readonly<Record<string, readonly [notFound: string, describe: Descr
     'InvalidVpcEndpointId.NotFound',
     async (ec2, VpcEndpointIds) =>
       (await ec2.send(new DescribeVpcEndpointsCommand({ VpcEndpointIds }))).VpcEndpoints?.map(stateOf),
+  ],
+  'tgw-attach': [
+    'InvalidTransitGatewayAttachmentID.NotFound',
+    async (ec2, TransitGatewayAttachmentIds) =>
+      (
+        await ec2.send(new DescribeTransitGatewayVpcAttachmentsCommand({ TransitGatewayAttachmentIds }))
+      ).TransitGatewayVpcAttachments?.map(stateOf),
+  ],
+  pcx: [
+    'InvalidVpcPeeringConnectionID.NotFound',
+    async (ec2, VpcPeeringConnectionIds) =>
+      (
+        await ec2.send(new DescribeVpcPeeringConnectionsCommand({ VpcPeeringConnectionIds }))
+      ).VpcPeeringConnections?.map(({ Status }) => Status?.Code),
   ],
   snap: [
     'InvalidSnapshot.NotFound',

@@ -4,6 +4,7 @@ import { ClientError } from '../../../connections/errors.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { ALL_WORKER_ROLES, iamPolicyNamesFor, type IamPolicyName } from '../../../domain/aws/worker-roles.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
+import type { AwsIssuerOptions } from './aws-issuer.ts';
 import type { AwsSetupOptions } from './aws-setup.ts';
 
 export function addAwsCommands(program: CliCommand): void {
@@ -42,6 +43,21 @@ export function addAwsCommands(program: CliCommand): void {
     .action(
       commandAction(async (output, options: AwsSetupOptions) =>
         (await import('./aws-setup.ts')).setUpAccount(output, options),
+      ),
+    );
+  addIssuerCommand(aws);
+}
+
+function addIssuerCommand(aws: CliCommand): void {
+  aws
+    .command('issuer')
+    .option('--plan', 'print the names and the trust policy, and change nothing')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .description('create the token issuer through which pods get IAM roles, and print a trust policy')
+    .example('aws issuer')
+    .action(
+      commandAction(async (output, options: AwsIssuerOptions) =>
+        (await import('./aws-issuer.ts')).createIssuer(output, options),
       ),
     );
 }

@@ -12,7 +12,7 @@ import type { MachineRole } from '../../pki/facts.ts';
  * The address plan. Every address of a zone is derived from the environment's index and the zone's number.
  *
  * 172.16.0.0/12 is split into 128 environments (/19), each into 16 zones (/23, the VPC), and each VPC into eight
- * subnets (/26): a public and a private one in each of three availability zones, and two spare.
+ * subnets (/26): a public and a private one in each of three availability zones, one for transit gateways, and one spare.
  */
 export const ADDRESS_SPACE = '172.16.0.0/12';
 export const MAX_ENVIRONMENTS = 128;
@@ -181,3 +181,12 @@ export function nodePodCidr(podCidr: string, slot: number): string {
 /** The private address of the NAT gateway in availability zone `at` (from 0): just below the first border address. */
 export const natIp = ({ subnets }: ZoneAddresses, at: number): string =>
   formatAddress(nthAddressInCidr(parseCidr(subnets[at]!.cidr), ROLE_OFFSETS.border.from - 1));
+
+/**
+ * The /28 for transit gateway attachments in availability zone `at`. AWS picks an attachment's address, which in a
+ * private subnet could be that of a machine that joins later.
+ */
+export function transitSubnetCidr({ vpcCidr }: ZoneAddresses, at: number): string {
+  const block = nthSubnetOfCidr(parseCidr(vpcCidr), 3, SUBNETS.length);
+  return formatCidr(nthSubnetOfCidr(block, 28 - block.prefix, at));
+}

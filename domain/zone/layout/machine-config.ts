@@ -75,6 +75,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         auditLog: spec.kubernetes.hardened && host === undefined,
         monitoring: spec.monitoring,
         alerts: spec.alerts,
+        awsRoles: spec.awsRoles,
         router: spec.router,
         networkPolicy: spec.kubernetes.networkPolicy
           ? { machineCidrs: [addresses.vpcCidr, ...(spec.hosts ? [spec.hosts.cidr] : [])] }

@@ -5,7 +5,7 @@ import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { SETTING_KEYS } from './update-settings.ts';
 
-type Section = 'border' | 'director' | 'api' | 'hosts' | 'kubernetes';
+type Section = 'border' | 'director' | 'api' | 'hosts' | 'kubernetes' | 'network';
 
 /** A key of the zone file, such as `tags` or `border.count`. */
 type SpecPath =
@@ -28,6 +28,8 @@ const CHANGEABLE: readonly string[] = [
   'labels',
   'tags',
   'api.from',
+  'network.egress',
+  'network.routes',
   'kubernetes.networkPolicy',
   'hosts.proxy',
   'hosts.packages',

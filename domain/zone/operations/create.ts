@@ -33,6 +33,7 @@ import { withZoneTags } from '../steps/tagged-steps.ts';
 import { withGenesisHost } from '../steps/host-steps.ts';
 import { assertSpecAllowsGenesis } from './genesis.ts';
 import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
+import { outsideSteps } from '../steps/outside-steps.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
@@ -84,6 +85,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
       ...balancerSteps(layout),
       ...iamSteps(layout),
       ...certificateAuthoritySteps(layout),
+      ...outsideSteps(layout),
       ...dnsSteps(layout),
       ...addNodeStepsForLateJoiners(layout, withGenesisHost(layout, machineSteps(layout, userDataOf))),
     ]),

@@ -28,13 +28,15 @@ export interface PlanPrintContext {
   readonly version?: string;
   /** The account's quota usage including this zone, e.g. `VPCs 3 of 5`. */
   readonly quotas?: string;
+  /** What pods can reach outside the zone. */
+  readonly outside?: readonly string[];
 }
 
 /** Renders a zone's plan for approval: addresses, machines, and resource counts by group. */
 export function formatZonePlan(
   plan: ZonePlan,
   costs: Costs,
-  { naming, version, quotas = '' }: PlanPrintContext = {},
+  { naming, version, quotas = '', outside = [] }: PlanPrintContext = {},
 ): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
@@ -63,6 +65,7 @@ export function formatZonePlan(
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
     ['Instances', ...columns(machines.map(machineColumns))],
     ...additionsBlock('Ports', ingressRuleLines(plan)),
+    ...additionsBlock('Outside the zone, pods can use', outside),
     ...additionsBlock('Roles', roleLines(plan)),
     ...additionsBlock('Labels and tags', labelAndTagLines(plan)),
     ...Object.entries(GROUPS).flatMap(([group, title]) => groupBlock(group, title, steps)),

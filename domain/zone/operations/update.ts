@@ -56,6 +56,7 @@ import {
   versionChangeIssues,
   type KubernetesUpgradePlan,
 } from './upgrade-kubernetes.ts';
+import { planOutsideAccessUpdate, type OutsideAccessUpdate } from './outside-access.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -239,6 +240,8 @@ export interface UpdatePlan {
   readonly domain: string;
   /** Changes to security group rules and load balancer ports. They are applied before machines are added or removed. */
   readonly rules: readonly ResourceUpdate[];
+  /** Changes for `network.routes` and `awsRoles`. Absent if there are none. */
+  readonly outside?: OutsideAccessUpdate | undefined;
   readonly labels: readonly LabelPlan[];
   /** Changes to AWS tags. Absent if there are none. */
   readonly tags?: TagChanges | undefined;
@@ -268,6 +271,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly labels?: number;
   /** Number of security groups whose rules change. Absent in plans of earlier releases. */
   readonly rules?: number;
+  /** True if the plan has `outside`. */
+  readonly changesOutside?: true | undefined;
   /** True if the plan has `settings`. */
   readonly changesSettings?: true | undefined;
   /** True if etcd is backed up before the update, because a director will be removed. */
@@ -298,6 +303,7 @@ export function planUpdate(
     ...encryptionTurnedOffIssues(manifest, spec),
     ...unchangeableIssues(zone, manifest.spec, spec),
     ...directorSlotIssues(manifest.spec, spec),
+    ...networkWithoutFactsIssues(manifest, spec),
     ...versionChangeIssues(manifest, spec),
   ];
   if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
@@ -328,16 +334,14 @@ export function planUpdate(
     !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
-  const hash = hashPlan({ update, rules, labels, tags, spec: given, imageId, encryption, settings, missing });
+  const inPlace = { rules, outside: planOutsideAccessUpdate(manifest, spec), labels, tags, settings };
+  const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing });
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   return {
     zone,
     domain,
-    rules,
-    labels,
-    tags,
-    settings,
+    ...inPlace,
     moves,
     watch,
     backups,
@@ -346,6 +350,14 @@ export function planUpdate(
     kubernetes,
     hash,
   };
+}
+
+/** Security groups and routes are planned from the manifest's `facts`. */
+function networkWithoutFactsIssues({ facts }: ZoneManifest, { network }: ZoneSpec): InputIssue[] {
+  if (facts !== undefined || (network.egress ?? network.routes) === undefined) return [];
+  const expected =
+    'no "egress" or "routes": an early version of zonewright created this zone; use "zonewright zone upgrade"';
+  return [{ path: 'network', value: network, expected }];
 }
 
 /** Rejects a director count that changes the number of director addresses, which machines read only at boot. */
@@ -363,6 +375,7 @@ export const summarizeUpdatePlan = ({
   domain,
   hash,
   rules,
+  outside,
   labels,
   tags,
   settings,
@@ -384,6 +397,7 @@ export const summarizeUpdatePlan = ({
   rules: rules.length,
   labels: labels.length,
   changesSettings: settings && true,
+  changesOutside: outside && true,
   // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is
   // replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),

@@ -39,6 +39,12 @@ import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
 import { zoneName, zoneNumber } from './zone-names.ts';
 import { etcdQuotaDiskProblems, type EtcdQuotaFields } from '../../etcd/quota.ts';
+import {
+  egressSchema,
+  routeDestinationProblem,
+  routesSchema,
+  type OutsideRoute,
+} from './outside-networks.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -149,6 +155,8 @@ const network = z
         'CIDR block of the VPC, /20 to /23. Default: a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes.',
     }),
     acl: aclSchema,
+    egress: egressSchema,
+    routes: routesSchema,
     ipv6: unsupportedFeatureSchema('IPv6 is'),
   })
   .prefault({})
@@ -236,6 +244,10 @@ const fields = z.strictObject({
   dns,
   https: httpsSchema,
   signIn: signInSchema,
+  awsRoles: z.boolean().optional().meta({
+    description:
+      'Give pods the IAM role that the annotation "eks.amazonaws.com/role-arn" of their service account names. Run "zonewright aws issuer" first. Changing it replaces the directors. Default: false.',
+  }),
   containerImages: containerImagePolicySchema,
   hostVolumes: z.array(hostPathSchema).optional().meta({
     description:
@@ -282,7 +294,10 @@ export const zoneDomain = (spec: Pick<ZoneSpec, 'environment' | 'zone'>): string
 interface Fields {
   readonly environment: { readonly index: number };
   readonly zone: number;
-  readonly network: { readonly cidr?: string | undefined };
+  readonly network: {
+    readonly cidr?: string | undefined;
+    readonly routes?: readonly OutsideRoute[] | undefined;
+  };
   readonly region: string;
   readonly availabilityZones: readonly string[];
   readonly kubernetes: { readonly podCidr: string; readonly serviceCidr: string };
@@ -309,6 +324,7 @@ const RULES: readonly (readonly [
 ])[] = [
   [['region', 'availabilityZones'], availabilityZoneProblems],
   [['environment', 'zone', 'network', 'kubernetes'], rangeProblems],
+  [['environment', 'zone', 'network', 'kubernetes'], routeProblems],
   [['workers', 'network', 'kubernetes'], workerProblems],
   [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
   [['border', 'https'], httpsProblems],
@@ -349,6 +365,14 @@ function rangeProblems({ environment, zone, network, kubernetes }: Fields): Cros
       path: ['kubernetes', field],
       message: `a range that does not overlap ${other}`,
     }));
+}
+
+function routeProblems({ environment, zone, network, kubernetes }: Fields): CrossFieldError[] {
+  const own = [network.cidr ?? zoneCidr(environment.index, zone), kubernetes.podCidr, kubernetes.serviceCidr];
+  return (network.routes ?? []).flatMap((route, at, all) => {
+    const message = routeDestinationProblem(route, all.slice(0, at), own);
+    return message === undefined ? [] : [{ path: ['network', 'routes', at, 'cidr'], message }];
+  });
 }
 
 function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields): CrossFieldError[] {

@@ -46,6 +46,8 @@ export const TAGGED_KINDS: readonly Kind[] = [
   'nat-gateway',
   'route-table',
   's3-endpoint',
+  'transit-attachment',
+  'vpc-peering',
   'security-group',
   'network-interface',
   'data-volume',

@@ -28,6 +28,7 @@ import {
   type SecurityGroupRuleSet,
 } from './rules.ts';
 import { isPlanningForReleasedClient } from '../../plan-hash.ts';
+import { portRangeOf, protocolOf, type EgressRule } from '../spec/outside-networks.ts';
 
 const ETCD_CLIENT = 2379;
 const ETCD_PEER = 2380;
@@ -46,7 +47,7 @@ export const securityGroupSteps = (
   former: readonly MachineSettings[] = [],
 ): PlannedStep[] => [
   ...MACHINE_ROLES.flatMap((role) =>
-    groupSteps(layout, role, withHosts(layout, RULES[role](layout, former))),
+    groupSteps(layout, role, withEgressRules(layout, role, withHosts(layout, RULES[role](layout, former)))),
   ),
   ...loadBalancedRoles(layout).flatMap((role) =>
     groupSteps(layout, `${role}-balancer`, balancerSecurityGroupRules(layout, role)),
@@ -201,6 +202,30 @@ function workerRules(layout: ZoneLayout): SecurityGroupRuleSet {
   };
 }
 
+/** Adds `network.egress` for worker nodes, whose address the traffic of pods has when it leaves the VPC. */
+function withEgressRules(
+  { spec }: ZoneLayout,
+  role: MachineRole,
+  rules: SecurityGroupRuleSet,
+): SecurityGroupRuleSet {
+  if (role !== 'worker') return rules;
+  const egress = [...rules.egress];
+  for (const rule of (spec.network.egress ?? []).map(plannedEgressRule))
+    if (!hasRule(egress, rule)) egress.push(rule);
+  return { ...rules, egress };
+}
+
+function plannedEgressRule(rule: EgressRule): PlannedSecurityGroupRule {
+  const all = allTrafficRule({ cidr: rule.cidr }, 'network.egress');
+  const protocol = protocolOf(rule);
+  const [fromPort, toPort] = portRangeOf(rule.port);
+  return protocol === 'all' ? all : { ...all, protocol, fromPort, toPort };
+}
+
+/** EC2 rejects a duplicate rule even if its description differs. */
+const hasRule = (rules: readonly PlannedSecurityGroupRule[], rule: PlannedSecurityGroupRule): boolean =>
+  rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
+
 /** Plans one security group. Its rules are a separate step, because the groups' rules refer to each other. */
 function groupSteps(
   { domain }: ZoneLayout,
@@ -251,15 +276,12 @@ function repeatedFor(
   cidr: string | undefined,
 ): readonly PlannedSecurityGroupRule[] {
   if (cidr === undefined) return rules;
-  // EC2 rejects a duplicate rule even if its description differs.
-  const exists = (rule: PlannedSecurityGroupRule) =>
-    rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
   return [
     ...rules,
     ...rules
       .filter(({ peer }) => isEqualJson(peer, securityGroupPeer(role)))
       .map((rule) => ({ ...rule, peer: { cidr } }))
-      .filter((rule) => !exists(rule)),
+      .filter((rule) => !hasRule(rules, rule)),
   ];
 }
 

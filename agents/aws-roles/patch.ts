@@ -1,0 +1,81 @@
+/** Gives a pod the token and the variables that AWS SDKs look for, under the names that EKS uses. */
+import { STS_AUDIENCE } from '../../domain/aws/token-issuer.ts';
+
+const VOLUME = 'aws-iam-token';
+const FOLDER = '/var/run/secrets/eks.amazonaws.com/serviceaccount';
+/** Kubernetes issues no shorter token, and a hardened zone no longer one. */
+const LIFETIME_SECONDS = { least: 600, most: 86_400 };
+
+export interface Annotated {
+  readonly metadata?: { readonly annotations?: Readonly<Record<string, string>> };
+}
+
+interface Container {
+  readonly name: string;
+  readonly env?: readonly { readonly name: string }[];
+  readonly volumeMounts?: readonly { readonly mountPath: string }[];
+}
+
+export interface Pod extends Annotated {
+  readonly spec: {
+    readonly serviceAccountName?: string;
+    readonly volumes?: readonly { readonly name: string }[];
+    readonly initContainers?: readonly Container[];
+    readonly containers?: readonly Container[];
+  };
+}
+
+const annotation = ({ metadata }: Annotated, name: string): string | undefined =>
+  metadata?.annotations?.[`eks.amazonaws.com/${name}`];
+
+/** Returns a JSON patch. It keeps what the pod sets itself, so it is empty for a pod that has been patched. */
+export function awsRolePatch(pod: Pod, account: Annotated, region: string): object[] {
+  const role = annotation(account, 'role-arn');
+  if (!role) return [];
+  const skipped = (annotation(pod, 'skip-containers') ?? '').split(',').map((name) => name.trim());
+  const { volumes = [] } = pod.spec;
+  const hasVolume = volumes.some(({ name }) => name === VOLUME);
+  return [
+    ...append('/spec/volumes', volumes, hasVolume ? [] : [tokenVolume(pod, account)]),
+    ...(['initContainers', 'containers'] as const).flatMap((list) =>
+      (pod.spec[list] ?? []).flatMap((container, at) =>
+        skipped.includes(container.name)
+          ? []
+          : containerPatch(`/spec/${list}/${at}`, container, role, region),
+      ),
+    ),
+  ];
+}
+
+function tokenVolume(pod: Pod, account: Annotated): object {
+  const { least, most } = LIFETIME_SECONDS;
+  const asked = Number(annotation(pod, 'token-expiration') ?? annotation(account, 'token-expiration'));
+  const serviceAccountToken = {
+    path: 'token',
+    audience: annotation(account, 'audience') ?? STS_AUDIENCE,
+    expirationSeconds: Number.isInteger(asked) ? Math.min(most, Math.max(least, asked)) : most,
+  };
+  return { name: VOLUME, projected: { sources: [{ serviceAccountToken }] } };
+}
+
+function containerPatch(
+  path: string,
+  { env = [], volumeMounts = [] }: Container,
+  role: string,
+  region: string,
+): object[] {
+  const variables = [
+    { AWS_ROLE_ARN: role },
+    { AWS_WEB_IDENTITY_TOKEN_FILE: `${FOLDER}/token` },
+    { AWS_REGION: region, AWS_DEFAULT_REGION: region },
+    { AWS_STS_REGIONAL_ENDPOINTS: 'regional' },
+  ]
+    .filter((group) => !env.some(({ name }) => Object.hasOwn(group, name)))
+    .flatMap((group) => Object.entries(group).map(([name, value]) => ({ name, value })));
+  const isMounted = volumeMounts.some(({ mountPath }) => mountPath === FOLDER);
+  const mounts = isMounted ? [] : [{ name: VOLUME, mountPath: FOLDER, readOnly: true }];
+  return [...append(`${path}/env`, env, variables), ...append(`${path}/volumeMounts`, volumeMounts, mounts)];
+}
+
+const append = (path: string, list: readonly object[], more: readonly object[]): object[] =>
+  more.length === 0 ? [] : [{ op: 'add', path, value: [...list, ...more] }];

@@ -1,0 +1,67 @@
+/** The admission webhook for `awsRoles`. It runs as the control plane's user, and uses that user's certificates. */
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:https';
+import { json } from 'node:stream/consumers';
+import { AWS_ROLES_WEBHOOK } from '../../domain/machines/aws-roles.ts';
+import type { MachineFiles } from '../host/files.ts';
+import { KubernetesApi } from '../host/kubernetes.ts';
+import { awsRolePatch, type Annotated, type Pod } from './patch.ts';
+
+const KEY_PAIR = '/etc/kubernetes/pki/apiserver';
+/** Shorter than the API server's 10 seconds, after which it would admit the pod without its role. */
+const LOOKUP_TIMEOUT_MS = 8_000;
+
+interface Review {
+  readonly request: { readonly uid: string; readonly namespace: string; readonly object: Pod };
+}
+
+export async function startAwsRolesWebhook(files: MachineFiles, region: string): Promise<Server> {
+  const api = new KubernetesApi(files.at('/etc/kubernetes/controller-manager.kubeconfig'));
+  const server = createServer(async (incoming, outgoing) => {
+    try {
+      const { request } = (await json(incoming)) as Review;
+      const response = { uid: request.uid, ...(await admit(api, request, region)) };
+      outgoing.setHeader('content-type', 'application/json');
+      outgoing.end(JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response }));
+    } catch {
+      outgoing.writeHead(400).end('expected an AdmissionReview of a pod');
+    }
+  });
+  // Read for each connection, so that neither a renewal nor a rotation needs a restart.
+  server.prependListener('connection', () => {
+    try {
+      server.setSecureContext({ cert: files.read(`${KEY_PAIR}.crt`), key: files.read(`${KEY_PAIR}.key`) });
+    } catch (error) {
+      console.error(`keeping the previous certificate: ${String(error)}`);
+    }
+  });
+  // The API server must be the one that closes an idle connection, or a request could be lost.
+  server.keepAliveTimeout = 0;
+  await once(server.listen({ ...AWS_ROLES_WEBHOOK }), 'listening');
+  return server;
+}
+
+async function admit(
+  api: KubernetesApi,
+  { namespace, object: pod }: Review['request'],
+  region: string,
+): Promise<object> {
+  const name = pod.spec.serviceAccountName;
+  if (!name) return { allowed: true };
+  try {
+    // Not cached, because a service account and its first pod are often created in the same second.
+    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/serviceaccounts/${encodeURIComponent(name)}`;
+    const account = (await api.get(path, AbortSignal.timeout(LOOKUP_TIMEOUT_MS))) as Annotated;
+    const patch = awsRolePatch(pod, account, region);
+    if (patch.length === 0) return { allowed: true };
+    return {
+      allowed: true,
+      patchType: 'JSONPatch',
+      patch: Buffer.from(JSON.stringify(patch)).toString('base64'),
+    };
+  } catch (error) {
+    // The pod's controller tries again, whereas a pod without its role would stay broken.
+    const message = `Cannot find the AWS role of service account "${name}": ${String(error)}`;
+    return { allowed: false, status: { code: 503, message } };
+  }
+}

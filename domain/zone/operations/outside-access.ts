@@ -1,0 +1,120 @@
+/** What pods can use outside their zone (`network.egress`, `network.routes`, `awsRoles`): its update, inheritance and text. */
+import { tokenIssuerUrl } from '../../aws/token-issuer.ts';
+import { parse } from '../../input/parse.ts';
+import { dependenciesOf, type PlannedStep } from '../../plan.ts';
+import { resources, type PlanOf } from '../../resources/index.ts';
+import { initialZoneLayout } from '../layout/layout.ts';
+import { protocolOf, type EgressRule } from '../spec/outside-networks.ts';
+import { zoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
+import {
+  resourceRefsByStep,
+  type ManifestEntry,
+  type ResourceRef,
+  type ZoneManifest,
+} from '../state/manifest.ts';
+import { isOutsideStep, outsideSteps } from '../steps/outside-steps.ts';
+import { withZoneTags } from '../steps/tagged-steps.ts';
+
+export interface OutsideAccessUpdate {
+  /** What an interrupted update was creating or deleting. It is deleted first, and created again if it is wanted. */
+  readonly unfinished: readonly ManifestEntry[];
+  readonly create: readonly PlannedStep[];
+  readonly remove: readonly ManifestEntry[];
+  /** The existing resources that the new ones refer to. */
+  readonly uses: Readonly<Record<string, ResourceRef>>;
+}
+
+/** Returns `undefined` if the zone has the routes and the published keys that the spec asks for. */
+export function planOutsideAccessUpdate(
+  { made, facts }: ZoneManifest,
+  spec: ZoneSpec,
+): OutsideAccessUpdate | undefined {
+  if (facts === undefined) return undefined;
+  const layout = initialZoneLayout(spec, facts);
+  const wanted = withZoneTags(layout, outsideSteps(layout));
+  const refs = resourceRefsByStep(made);
+  const existing = made.filter(({ step }) => isOutsideStep(step));
+  const unfinished = existing.filter(({ ref }) => ref === undefined);
+  const create = wanted.filter(({ step }) => !refs.has(step));
+  const remove = existing.filter(({ step, ref }) => ref && !wanted.some((one) => one.step === step));
+  if (unfinished.length + create.length + remove.length === 0) return undefined;
+  const needed = new Set(create.flatMap(dependenciesOf));
+  return {
+    unfinished,
+    create,
+    remove,
+    uses: Object.fromEntries([...refs].filter(([step]) => needed.has(step))),
+  };
+}
+
+export const outsideAccessUpdateLines = ({ unfinished, create, remove }: OutsideAccessUpdate): string[] => [
+  'routes and AWS roles:',
+  ...create.map(({ summary }) => `  + ${summary}`),
+  ...[...unfinished, ...remove].map((entry) => `  − ${entryText(entry)}`),
+];
+
+function entryText({ kind, step, plan, ref }: ManifestEntry): string {
+  if (kind !== 'route') return `${resources[kind].noun} ${ref?.id ?? `of step ${step}`}`;
+  const { destination, routeTableId, target } = plan as PlanOf<'route'>;
+  return `route to ${destination} through ${Object.values(target).join()}, in ${routeTableId}`;
+}
+
+/** Describes what the pods of a new zone can reach. @param bucket the zone store */
+export const outsideAccessLines = (
+  { network: { egress = [], routes = [] }, awsRoles, region }: ZoneSpec,
+  bucket: string,
+): string[] => [
+  egress.length === 0
+    ? 'egress: only tcp 80, tcp 443 and udp 123; "network.egress" opens other ports, such as that of a database'
+    : 'egress: tcp 80, tcp 443 and udp 123 to 0.0.0.0/0',
+  ...egress.map((rule) => `egress: ${trafficText(rule)} to ${rule.cidr}`),
+  ...routes.map(
+    ({ cidr, transitGateway, peerVpc, peerRouteTables = [] }) =>
+      `route: ${cidr} through ${transitGateway ?? `a peering with ${peerVpc}, and back from ${peerRouteTables.join(', ')}`}`,
+  ),
+  ...(awsRoles ? [`AWS roles: those that trust ${tokenIssuerUrl({ bucket, region })}`] : []),
+];
+
+const trafficText = (rule: EgressRule): string =>
+  protocolOf(rule) === 'all' ? 'everything' : `${protocolOf(rule)} ${rule.port ?? 'on all ports'}`;
+
+/**
+ * Fills in the keys that the file of an upgraded or recovered zone leaves out, because its workloads need what they had.
+ *
+ * @param bucket the zone store of the new zone
+ * @throws {InvalidInput} if an inherited route clashes with the new zone's ranges
+ */
+export function inheritOutsideAccess(
+  given: ZoneSpec,
+  { zone, spec: old, facts }: Pick<ZoneManifest, 'zone' | 'spec' | 'facts'>,
+  bucket: string,
+): { readonly spec: ZoneSpec; readonly notes: readonly string[] } {
+  const lacksRoutes = old.network.routes !== undefined && given.network.routes === undefined;
+  const isSameRegion = given.region === old.region;
+  const network = {
+    ...(old.network.egress && !given.network.egress && { egress: old.network.egress }),
+    ...(lacksRoutes && isSameRegion && { routes: old.network.routes }),
+  };
+  const roles = old.awsRoles && given.awsRoles === undefined ? { awsRoles: true } : {};
+  const keys = [...Object.keys(network).map((key) => `network.${key}`), ...Object.keys(roles)];
+  const merged = { ...given, ...roles, network: { ...given.network, ...network } };
+  const spec =
+    keys.length === 0
+      ? given
+      : parse(zoneSpecSchema, merged, `the zone file with ${keys.join(', ')} of ${zone}`);
+  const notes = [
+    ...keys.map(
+      (key) => `"${key}" is inherited from ${zone}; add it to the zone file, or the next update removes it`,
+    ),
+    ...(lacksRoutes && !isSameRegion
+      ? [`"network.routes" of ${zone} is not inherited, because its targets are in ${old.region}`]
+      : []),
+    ...(old.awsRoles && spec.awsRoles ? [trustNote(zone, isSameRegion && facts?.bucket === bucket)] : []),
+  ];
+  return { spec, notes };
+}
+
+const trustNote = (zone: string, isSameIssuer: boolean): string =>
+  isSameIssuer
+    ? `the token issuer is that of ${zone}, so the trust policies of IAM roles need no change`
+    : `the token issuer is not that of ${zone}; first add the statement that "zonewright aws issuer" prints to the trust policy of each IAM role`;
