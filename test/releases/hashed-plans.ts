@@ -5,13 +5,17 @@ import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
+import { withReleasedHash } from '../../domain/plan-hash.ts';
 
 const settings = {
   director: { instanceType: 't3.medium', count: 3, etcdVolume: { sizeGib: 10 } },
   api: { by: 'dns', from: ['192.0.2.0/24'] },
   hosts: { cidr: '192.168.10.0/24' },
 };
-const manifestOf = (changes) => ({ ...activeZone(changes).manifest, createdAt: CREATED });
+const manifestOf = (changes) => ({
+  ...withReleasedHash(() => activeZone(changes)).manifest,
+  createdAt: CREATED,
+});
 const host = {
   id: 'i-0123456789abcdef0',
   address: '192.168.10.5',
