@@ -242,6 +242,8 @@ const INPUT = {
   Resources: [id('vpc')],
   Tags: [{ Key: 'Name', Value: 'doctor' }],
   NetworkAclId: id('acl'),
+  VpcPeeringConnectionId: id('pcx'),
+  TransitGatewayId: id('tgw'),
   VpcEndpointIds: [id('vpce')],
   ServiceName: 'com.amazonaws.us-east-1.s3',
   CidrBlock: '172.16.0.0/24',
