@@ -37,7 +37,6 @@ export const awsRolesAgent = {
     type: 'notify',
     service: [
       'NotifyAccess=all',
-      'IPAddressDeny=169.254.169.254',
       'Environment=NODE_OPTIONS=--max-old-space-size=128',
       nodeJsAgentExecStartLine(AWS_ROLES_AGENT),
       'Restart=always',

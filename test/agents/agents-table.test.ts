@@ -55,6 +55,7 @@ test('only root and the zone’s Temporal worker can read the instance credentia
   assert.deepEqual(denied.map(([name]) => name.replace(/^zonewright-|\.service$/g, '')).toSorted(), [
     'alertmanager',
     'api-proxy',
+    'aws-roles',
     'border-agent',
     'haproxy',
     'journal-sender',

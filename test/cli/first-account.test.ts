@@ -16,7 +16,12 @@ import {
   CreateLoadBalancerCommand,
   ElasticLoadBalancingV2Client,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
-import { GetBucketLifecycleConfigurationCommand } from '@aws-sdk/client-s3';
+import { ListOpenIDConnectProvidersCommand } from '@aws-sdk/client-iam';
+import {
+  CreateBucketCommand,
+  PutBucketVersioningCommand,
+  GetBucketLifecycleConfigurationCommand,
+} from '@aws-sdk/client-s3';
 import { stringify } from 'yaml';
 import { quotaIssues } from '../../planning/account/quotas.ts';
 import { executeChangeSet, createChangeSet, waitForStableStack } from '../../clients/setup/change-set.ts';
@@ -30,7 +35,12 @@ import { runWithEnv } from './in-process.ts';
 
 let front: TestAwsProxy;
 let cloudFormation: CloudFormationClient;
-const connection = () => ({ region: REGION, endpoint: front.url, credentials: { ...ADMIN } });
+const { accessKeyId, secretAccessKey } = ADMIN;
+const connection = () => ({
+  region: REGION,
+  endpoint: front.url,
+  credentials: { accessKeyId, secretAccessKey },
+});
 before(async () => {
   front = await startAwsProxy();
   cloudFormation = new CloudFormationClient(connection());
@@ -50,12 +60,15 @@ const contextOf = (bucket: string) => ({
 const setUp = (t: TestContext, bucket: string, ...flags: string[]) =>
   setUpWith(t, contextOf(bucket), ...flags);
 
-function setUpWith(t: TestContext, context: object, ...flags: string[]) {
+const setUpWith = (t: TestContext, context: object, ...flags: string[]) =>
+  runAws(t, context, 'setup', ...flags);
+
+function runAws(t: TestContext, context: object, ...args: string[]) {
   const { env } = createTestUser(t);
   const folder = join(env['ZONEWRIGHT_HOME'] ?? assert.fail(), 'contexts');
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'prod.yaml'), stringify(context));
-  return runWithEnv({ ...env, ZONEWRIGHT_CONTEXT: 'prod' }, 'aws', 'setup', ...flags);
+  return runWithEnv({ ...env, ZONEWRIGHT_CONTEXT: 'prod' }, 'aws', ...args);
 }
 
 for (const [bucket, expected] of [
@@ -129,4 +142,20 @@ test('addresses of load balancers do not count against the Elastic IP quota', as
     (await withAws(context, (aws) => quotaIssues(aws, context, { vpcs: 0, addresses, instanceTypes: [] })))
       .length;
   assert.deepEqual([await lacking(2), await lacking(3)], [0, 1]);
+});
+
+test('"aws issuer" creates the identity provider once, and nothing with --plan', async (t) => {
+  const context = contextOf('store-with-issuer');
+  const Bucket = context.store.bucket;
+  await withAws({ name: 'prod', ...contextOf(Bucket) }, async ({ iam, s3 }) => {
+    await s3.send(new CreateBucketCommand({ Bucket }));
+    await s3.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }));
+    for (const flag of ['--plan', '--yes', '--yes']) {
+      const { code, stdout, stderr } = await runAws(t, context, 'issuer', flag);
+      assert.equal(code, 0, stderr);
+      const Arn = JSON.parse(stdout).Statement[0].Principal.Federated;
+      const { OpenIDConnectProviderList } = await iam.send(new ListOpenIDConnectProvidersCommand({}));
+      assert.deepEqual(OpenIDConnectProviderList, flag === '--plan' ? [] : [{ Arn }]);
+    }
+  });
 });
