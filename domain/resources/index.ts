@@ -49,6 +49,9 @@ import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
 import { serviceObjects } from './service-objects.ts';
+import { transitAttachment } from './transit-attachment.ts';
+import { vpcPeering } from './vpc-peering.ts';
+import { issuerKeys } from './issuer-keys.ts';
 
 /**
  * All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table.
@@ -62,6 +65,8 @@ export const resources = {
   'elastic-ip-association': elasticIpAssociation,
   'nat-gateway': natGateway,
   'route-table': routeTable,
+  'transit-attachment': transitAttachment,
+  'vpc-peering': vpcPeering,
   route,
   's3-endpoint': s3Endpoint,
   'security-group': securityGroup,
@@ -81,6 +86,7 @@ export const resources = {
   'dns-records': dnsRecords,
   'environment-names': environmentDnsRecords,
   authority,
+  'issuer-keys': issuerKeys,
   'machine-certificates': machineCertificates,
   'store-document': storeDocument,
   node,

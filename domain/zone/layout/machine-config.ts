@@ -26,7 +26,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
   const disks = DISK_DIRECTORIES.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
   const componentSettings = componentSettingsFor(role, spec.kubernetes);
   return {
-    ...(componentSettings && { format: 2 }),
+    ...((componentSettings ?? (role === 'director' && spec.awsRoles)) && { format: 2 }),
     zone,
     environment: spec.environment.domain,
     domain,
@@ -79,6 +79,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         auditLog: spec.kubernetes.hardened && host === undefined,
         monitoring: spec.monitoring,
         alerts: spec.alerts,
+        awsRoles: spec.awsRoles,
         router: spec.router,
         networkPolicy: spec.kubernetes.networkPolicy
           ? { machineCidrs: [addresses.vpcCidr, ...(spec.hosts ? [spec.hosts.cidr] : [])] }

@@ -27,6 +27,8 @@ import {
   type PlannedSecurityGroupRule,
   type SecurityGroupRuleSet,
 } from './rules.ts';
+import { isPlanningForReleasedClient } from '../../plan-hash.ts';
+import { portRangeOf, protocolOf, type EgressRule } from '../spec/outside-networks.ts';
 
 const ETCD_CLIENT = 2379;
 const ETCD_PEER = 2380;
@@ -45,7 +47,7 @@ export const securityGroupSteps = (
   former: readonly MachineSettings[] = [],
 ): PlannedStep[] => [
   ...MACHINE_ROLES.flatMap((role) =>
-    groupSteps(layout, role, withHosts(layout, RULES[role](layout, former))),
+    groupSteps(layout, role, withEgressRules(layout, role, withHosts(layout, RULES[role](layout, former)))),
   ),
   ...loadBalancedRoles(layout).flatMap((role) =>
     groupSteps(layout, `${role}-balancer`, balancerSecurityGroupRules(layout, role)),
@@ -135,6 +137,12 @@ function openIdProviderEgress({ spec: { signIn } }: ZoneLayout): PlannedSecurity
   return [80, 443].includes(port) ? [] : [tcpRule(port, ANY_IPV4_PEER, 'OpenID provider')];
 }
 
+/** A pod on the host network listens on its node's address. `COMMON` already allows port 443. */
+const HOST_NETWORK_WEBHOOKS: PlannedSecurityGroupRule = {
+  ...tcpRule(1024, securityGroupPeer('worker'), 'webhooks on the host network'),
+  toPort: 65_535,
+};
+
 function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
   const members = [
     tcpRule(ETCD_CLIENT, securityGroupPeer('director'), 'etcd clients'),
@@ -166,6 +174,7 @@ function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
       ...logs(layout, securityGroupPeer('border')),
       tcpRule(KUBELET, securityGroupPeer('worker'), 'kubelet: exec and logs'),
       allTrafficRule(pods(layout), 'pods: webhooks and aggregated APIs'),
+      ...(isPlanningForReleasedClient() ? [] : [HOST_NETWORK_WEBHOOKS]),
     ],
   };
 }
@@ -192,6 +201,30 @@ function workerRules(layout: ZoneLayout): SecurityGroupRuleSet {
     ],
   };
 }
+
+/** Adds `network.egress` for worker nodes, whose address the traffic of pods has when it leaves the VPC. */
+function withEgressRules(
+  { spec }: ZoneLayout,
+  role: MachineRole,
+  rules: SecurityGroupRuleSet,
+): SecurityGroupRuleSet {
+  if (role !== 'worker') return rules;
+  const egress = [...rules.egress];
+  for (const rule of (spec.network.egress ?? []).map(plannedEgressRule))
+    if (!hasRule(egress, rule)) egress.push(rule);
+  return { ...rules, egress };
+}
+
+function plannedEgressRule(rule: EgressRule): PlannedSecurityGroupRule {
+  const all = allTrafficRule({ cidr: rule.cidr }, 'network.egress');
+  const protocol = protocolOf(rule);
+  const [fromPort, toPort] = portRangeOf(rule.port);
+  return protocol === 'all' ? all : { ...all, protocol, fromPort, toPort };
+}
+
+/** EC2 rejects a duplicate rule even if its description differs. */
+const hasRule = (rules: readonly PlannedSecurityGroupRule[], rule: PlannedSecurityGroupRule): boolean =>
+  rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
 
 /** Plans one security group. Its rules are a separate step, because the groups' rules refer to each other. */
 function groupSteps(
@@ -243,15 +276,12 @@ function repeatedFor(
   cidr: string | undefined,
 ): readonly PlannedSecurityGroupRule[] {
   if (cidr === undefined) return rules;
-  // EC2 rejects a duplicate rule even if its description differs.
-  const exists = (rule: PlannedSecurityGroupRule) =>
-    rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
   return [
     ...rules,
     ...rules
       .filter(({ peer }) => isEqualJson(peer, securityGroupPeer(role)))
       .map((rule) => ({ ...rule, peer: { cidr } }))
-      .filter((rule) => !exists(rule)),
+      .filter((rule) => !hasRule(rules, rule)),
   ];
 }
 
