@@ -131,8 +131,10 @@ export interface OperationInputs {
   readonly ApplyServices: {
     /** The name of the zone (default: the only active zone). */
     readonly zone?: string | undefined;
-    /** The path of a services file. */
+    /** The path of a services file, or of Kubernetes manifests. */
     readonly file?: string | undefined;
+    /** The namespace of the objects in manifests that name none (default: `default`). */
+    readonly namespace?: string | undefined;
     /** The contents of a services file. */
     readonly services?: ServicesFile | UntypedDocument | undefined;
     /** Change only these services. */
@@ -155,8 +157,10 @@ export interface OperationInputs {
     readonly service: string;
     /** The new container image. With several containers, a list of `<container>=<image>`. */
     readonly image?: string | readonly string[] | undefined;
-    /** The path of a services file. */
+    /** The path of a services file, or of Kubernetes manifests. */
     readonly file?: string | undefined;
+    /** The namespace of the objects in manifests that name none (default: `default`). */
+    readonly namespace?: string | undefined;
     /** The contents of a services file. */
     readonly services?: ServicesFile | UntypedDocument | undefined;
     /** Replace the instances with new ones of the same version. */
@@ -298,6 +302,10 @@ export interface ZoneFile {
     readonly podCidr: string;
     /** Private CIDR block for Kubernetes Services, /12 to /24. */
     readonly serviceCidr: string;
+    /** Extra fields of the KubeletConfiguration, e.g. "maxPods: 60". Those that zonewright depends on are refused. Changing it replaces the worker nodes. Default: none. */
+    readonly kubelet?: Readonly<Record<string, unknown>> | null | false | undefined;
+    /** Extra flags of kube-apiserver without their leading dashes, e.g. "event-ttl: 2h". Lists add to zonewright’s own, and flags that it depends on are refused. Changing it replaces the directors. Default: none. */
+    readonly apiServer?: Readonly<Record<string, unknown>> | null | false | undefined;
     /** Encrypt Secrets in etcd, and so in backups. It cannot be turned off again. Default: true for a new zone if its image supports it, unchanged for an existing zone. */
     readonly encryptSecrets?: boolean | ('true' | 'false') | undefined;
     /** Keep an audit log, refuse anonymous requests, limit the border’s permissions, and apply further CIS settings. Changing it replaces the directors and worker nodes. Default: true for a new zone if its image supports it, unchanged for an existing zone. */
@@ -346,6 +354,32 @@ export interface ZoneFile {
             }
           | null
           | false
+          | undefined;
+        /** What pods and worker nodes may connect to outside the zone, besides TCP ports 80 and 443 and NTP. At most 40 rules. Default: nothing else. */
+        readonly egress?:
+          | readonly {
+              /** Destination CIDR block. "0.0.0.0/0" is any address. */
+              readonly cidr: string;
+              /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
+              readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
+              /** Destination port, or a range such as "9092-9094". Default: all ports. */
+              readonly port?: number | string | `${number}` | undefined;
+            }[]
+          | null
+          | undefined;
+        /** Routes from the private subnets to other networks, at most 8. A route opens no port: see "egress". Default: none. */
+        readonly routes?:
+          | readonly {
+              /** Destination CIDR block. */
+              readonly cidr: string;
+              /** Id of a transit gateway, to which the zone attaches its VPC. */
+              readonly transitGateway?: string | undefined;
+              /** Id of a VPC in the same account and region, with which the zone peers its own. */
+              readonly peerVpc?: string | undefined;
+              /** Up to 4 route tables of "peerVpc" that get a route back to the zone. Required with "peerVpc". */
+              readonly peerRouteTables?: readonly string[] | undefined;
+            }[]
+          | null
           | undefined;
         /** Not supported yet: IPv6. */
         readonly ipv6?: unknown | undefined;
@@ -654,6 +688,8 @@ export interface ZoneFile {
     | null
     | false
     | undefined;
+  /** Give pods the IAM role that the annotation "eks.amazonaws.com/role-arn" of their service account names. Run "zonewright aws issuer" first. Changing it replaces the directors. Default: false. */
+  readonly awsRoles?: boolean | ('true' | 'false') | undefined;
   /** Restricts the container images that services may use. Default: no restrictions. */
   readonly containerImages?:
     | {
@@ -838,6 +874,8 @@ export type ServicesFile = Readonly<
           }[]
         | null
         | undefined;
+      /** Instead of "containers": a file or folder of Kubernetes manifests, relative to this file. Its Deployment is rolled, and its other objects are applied. Default: none. */
+      readonly from?: string | undefined;
       /** The readiness check that a service instance must pass to get traffic. Default: a TCP connection to the port that receives the traffic. */
       readonly health?:
         | {
@@ -922,9 +960,9 @@ export type ServicesFile = Readonly<
       readonly volume_claim_templates?: unknown | undefined;
       /** Refused: a roll replaces instances with new ones, which cannot take over the volumes of the old ones. */
       readonly volumeClaimTemplates?: unknown | undefined;
-      /** Refused: a roll needs a fixed number of instances; set num_instances. */
+      /** Refused: set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names. */
       readonly autoscaler?: unknown | undefined;
-      /** Refused: a roll needs a fixed number of instances; set num_instances. */
+      /** Refused: set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names. */
       readonly autoscaling?: unknown | undefined;
     }
   >

@@ -73,6 +73,18 @@ function payloadKeyStatements({ payloadKmsKeys = [] }: PolicyAccountContext): Po
 /** IAM's limit for a managed policy, in characters without white space. */
 const MANAGED_POLICY_LIMIT = 6_144;
 
+/** With these, the `aws` worker usually needs one managed policy, as scripts expect. They add only Describe and List actions. */
+const WILDCARDS =
+  `ec2:AuthorizeSecurityGroup*gress ec2:RevokeSecurityGroup*gress ec2:DescribeInstanceType* ec2:DescribeNetwork*
+  ec2:DescribeTransitGateway* ec2:DescribeVpc* elasticloadbalancing:Describe* route53:ListHostedZones* s3:ListBucket*
+  servicequotas:Get*ServiceQuota`.split(/\s+/);
+
+function abbreviated(statement: PolicyStatement): PolicyStatement {
+  const shorten = (action: string): string =>
+    WILDCARDS.find((one) => new RegExp(`^${one.replace('*', '.*')}$`).test(action)) ?? action;
+  return { ...statement, Action: [...new Set(statement.Action.map(shorten))] };
+}
+
 /**
  * Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so
  * on.
@@ -80,7 +92,7 @@ const MANAGED_POLICY_LIMIT = 6_144;
 export function managedPolicies(host: IamPolicyName, place: PolicyAccountContext): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
-  for (const statement of Statement) {
+  for (const statement of host === 'aws' ? Statement.map(abbreviated) : Statement) {
     const last = parts.at(-1);
     if (last && JSON.stringify({ Version, Statement: [...last, statement] }).length <= MANAGED_POLICY_LIMIT)
       last.push(statement);

@@ -72,7 +72,7 @@ suite(
       test(host, () => {
         const policy = workerPolicy(host, { ...place, replica });
         const parts = Object.values(managedPolicies(host, { ...place, replica }));
-        assert.equal(parts.length, host === 'aws' ? 2 : 1);
+        assert.equal(parts.length, 1);
         assert.ok(parts.every((part) => JSON.stringify(part).length <= MAX_POLICY_LENGTH));
         assert.deepEqual(policy.Statement.flatMap(faultsOf), []);
       });
