@@ -79,7 +79,7 @@ const WILDCARDS =
   ec2:DescribeTransitGateway* ec2:DescribeVpc* elasticloadbalancing:Describe* route53:ListHostedZones* s3:ListBucket*
   servicequotas:Get*ServiceQuota`.split(/\s+/);
 
-function abbreviated(statement: PolicyStatement): PolicyStatement {
+export function abbreviated(statement: PolicyStatement): PolicyStatement {
   const shorten = (action: string): string =>
     WILDCARDS.find((one) => new RegExp(`^${one.replace('*', '.*')}$`).test(action)) ?? action;
   return { ...statement, Action: [...new Set(statement.Action.map(shorten))] };

@@ -11,6 +11,7 @@ import {
   type Policy,
   type PolicyStatement,
   managedPolicies,
+  abbreviated,
 } from '../../domain/iam/worker-policies.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { matchesPattern } from '../../sandbox/aws/proxy/call.ts';
@@ -101,7 +102,7 @@ suite('with the longest names, each managed policy fits and a role gets all of i
       const attached = Resources['AwsRole']?.Properties['ManagedPolicyArns'] as { Ref: string }[];
       assert.deepEqual(
         attached.flatMap(({ Ref }) => documentOf(Ref).Statement),
-        workerPolicy('aws', longest).Statement,
+        workerPolicy('aws', longest).Statement.map(abbreviated),
       );
       // A role has one permissions boundary, so that policy cannot be split.
       assert.deepEqual(documentOf('ZonePolicy'), workerPolicy('zone', longest));
@@ -120,7 +121,7 @@ test('statements that do not fit go into a second policy of the same role', () =
   assert.ok(documents.every((document) => JSON.stringify(document).length <= MAX_POLICY_LENGTH));
   assert.deepEqual(
     documents.flatMap(({ Statement }) => Statement),
-    workerPolicy('aws', tooLong).Statement,
+    workerPolicy('aws', tooLong).Statement.map(abbreviated),
   );
 });
 

@@ -12,7 +12,7 @@ import { recoveryKeyQueries } from '../../activities/pki/recovery-key-queries.ts
 import { recoveryMutations } from '../../activities/recovery/recovery-mutations.ts';
 import { findZoneOfBackups, readZoneBackupRetention } from '../../planning/etcd/backups.ts';
 import { drillLines, readLatestDrills } from '../../clients/etcd/drills.ts';
-import { planOperation } from '../../planning/plan-operation.ts';
+import { planOperation, planOperations } from '../../planning/plan-operation.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
@@ -120,21 +120,28 @@ test('plans a drill, and says what it costs and can reach', async () => {
 });
 
 test("a scheduled drill chooses its backup and one of the account's numbers at each run", async () => {
-  const { input, takesAway = '' } = await planOperation(sources, 'RecoveryDrill', {
-    zone: 'zone03',
-    cadence: { everyMs: DAY },
-  });
+  const [{ input, takesAway = '' }] = await planOperations(
+    sources,
+    'RecoveryDrill',
+    { zone: 'zone03' },
+    {
+      cadence: { everyMs: DAY },
+    },
+  );
   assert.deepEqual([input.backup, input.into], [undefined, [1, 3, 5, 7, 9, 11, 13, 15]]);
   assert.match(takesAway, /can reach the internet/);
 });
 
 test('refuses bad options of a drill', async () => {
-  const refused = (options: object, error: object) =>
-    assert.rejects(planOperation(sources, 'RecoveryDrill', { zone: 'zone03', ...options }), error);
-  await refused({ into: '9' }, { expectation: /did you mean "zone09"/ });
+  const refused = ({ cadence, ...options }, error: object) =>
+    assert.rejects(
+      planOperations(sources, 'RecoveryDrill', { zone: 'zone03', ...options }, { cadence }),
+      error,
+    );
+  await refused({ into: 'zone9' }, { expectation: /did you mean "zone09"/ });
   await refused({ into: 'zone04' }, { expectation: /assigns to this account/ });
   await refused({ into: 'zone03' }, { message: /zone03 is not free/ });
-  await refused({ timeoutMs: 1_000 }, { expectation: /from 1m to 1d/ });
+  await refused({ timeout: '1s' }, { expectation: /from 1m to 1d/ });
   await refused({ cadence: { everyMs: HOUR } }, { expectation: /at least 2 h/ });
   await refused({ cadence: { everyMs: DAY }, backup: BACKUP }, { expectation: /newest proven/ });
 });

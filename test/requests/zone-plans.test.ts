@@ -19,6 +19,7 @@ import { recordedService } from '../domain/recorded-service.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startRefusingResolver, startResettingServer } from './refusing-servers.ts';
+import { drawPlan } from '../../clients/pictures/plan.ts';
 
 const bucket = 'plans-store';
 const NOTHING: ClusterResources = { volumes: 0, loadBalancers: 0 };
@@ -170,11 +171,11 @@ test('an upgrade names the records that it does not move', async () => {
 test('an upgrade plan lists abandoned volumes and the impact of destroying the old zone, and has a diagram', async () => {
   await writeZone();
   await assert.rejects(upgrade(SOME), { type: 'Conflict' });
-  const { plan, picture } = await upgrade(SOME, true);
+  const { plan, drawing } = await upgrade(SOME, true);
   assert.match(plan, /^Volumes: abandoned because of --lose-volumes: pv-1 of default\/db$/m);
   assert.match(plan, /^closes TCP .* of border\.zone03\.prod\.example\.com$/m);
   assert.match(plan, /^cannot be undone: its machines/m);
-  assert.match(picture?.() ?? '', /<svg/);
+  assert.match(drawPlan(drawing.spec, drawing.machines), /<svg/);
 });
 
 test('a destroy plan lists the stopped services, and which cluster-created resources are deleted or kept', async () => {

@@ -91,7 +91,7 @@ test("options are converted by the CLI's parsers", () => {
     'service roll zone03 web --image a=x:1 b=y:2 --soak 2m --batch 25% —reason “it’s old”',
   );
   assert.deepEqual(args, ['zone03', 'web']);
-  assert.deepEqual(options, { image: ['a=x:1', 'b=y:2'], soak: 120_000, batch: '25%', reason: "it's old" });
+  assert.deepEqual(options, { image: ['a=x:1', 'b=y:2'], soak: '2m', batch: '25%', reason: "it's old" });
   assert.deepEqual(parse('node label zone03 worker-1 a=b c-').args, ['zone03', 'worker-1', ['a=b', 'c-']]);
   assert.deepEqual(parse('etcd prove zone03').args, ['zone03', 'latest']);
 });
