@@ -46,7 +46,9 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
   }
   if (issue.code === 'invalid_union') {
     const inner = closestOption(issue.errors);
-    if (inner) {
+    // The union's own message says more than that of one literal among its options.
+    const isLiteral = inner?.every(({ code, path }) => code === 'invalid_value' && path.length === 0);
+    if (inner && !(isLiteral && issue.message !== 'Invalid input')) {
       return inner.flatMap((each) =>
         describeIssue({ ...each, path: [...issue.path, ...each.path] }, root, schema),
       );

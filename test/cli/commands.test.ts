@@ -53,7 +53,7 @@ suite('a missing required argument is a usage error', () => {
 });
 
 /** Commands that need no context, or that read a file first. */
-const WITHOUT_CONTEXT = /^(help|completion|init|start|slack|sandbox|toolchain|context (list|use))/;
+const WITHOUT_CONTEXT = /^(help|completion|init|validate|start|slack|sandbox|toolchain|context (list|use))/;
 
 test('every command reports a missing context before it does anything', async (t) => {
   const { env } = createTestUser(t);

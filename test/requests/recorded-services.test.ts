@@ -104,7 +104,7 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
     );
     await assert.rejects(
       planOperation(sources, 'RollingServiceUpdate', { zone: ZONE, service: 'web', instances: 'many' }),
-      refused(/num_instances: "many"/),
+      refused(/instances: "many" — expected a whole number such as 8, or "all"/),
     );
   });
 });

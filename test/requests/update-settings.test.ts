@@ -108,7 +108,7 @@ const plan = (settings: Settings, options?: SettingsOptions) =>
 async function update(
   resources: Settings['resources'],
   until: 'started' | 'finished' = 'finished',
-  reapply: string[] = [],
+  reapply?: string[],
 ) {
   const request = await plan(resources ? { resources } : {}, { reapply });
   await request.provide?.();

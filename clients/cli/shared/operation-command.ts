@@ -5,6 +5,7 @@ import type { CliCommand } from './command.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { withStartOptions, type StartOptions } from './operation-options.ts';
 import type { OperationRequestBuilder } from './perform.ts';
+import { InvalidInput } from '../../../domain/errors.ts';
 
 /** The operation type that a command starts, or the types among which its options choose. */
 type StartedTypes = OperationType | readonly OperationType[];
@@ -52,11 +53,23 @@ const fromShortInput =
       ([key]) => key in operations[type].shortInput.shape,
     );
     return planOperations(sources, type, Object.fromEntries(input), {
-      what: 'the command',
+      what: COMMAND,
       cadence: cadenceFromOptions(options),
       count: options['count'] as number | undefined,
-    });
+    }).catch((error: unknown) => Promise.reject(withFlagNames(error, command)));
   };
+
+const COMMAND = 'the command';
+
+/** Names the flag that the user typed, instead of its key in the short input. */
+function withFlagNames(cause: unknown, { options }: CliCommand): unknown {
+  if (!(cause instanceof InvalidInput) || cause.what !== COMMAND) return cause;
+  const flagOf = (key: string): string => options.find((one) => one.attributeName() === key)?.long ?? key;
+  return new InvalidInput(
+    COMMAND,
+    cause.issues.map((issue) => ({ ...issue, path: flagOf(issue.path) })),
+  );
+}
 
 function setAction<A extends readonly unknown[]>(
   types: StartedTypes,
