@@ -89,8 +89,10 @@ export const createZoneActivities = (
 ) => {
   const handlers = createZoneHandlers(access, settings);
   const all = {
-    ...withAdminAccess(access, (given) =>
-      createActivitiesForResourceKinds(createZoneHandlers(given, settings), settings),
+    ...withAdminAccess(
+      access,
+      (given) => createActivitiesForResourceKinds(createZoneHandlers(given, settings), settings),
+      settings.permits,
     ),
     ...guardMutationsWithZoneLock(
       { ...withAdminAccess(access, createZoneMutations), ...etcdReconcileMutations(handlers, settings) },

@@ -37,7 +37,7 @@ const programs: ToolPackage = {
   name: 'kubernetes-e2e',
   version: SANDBOX_KUBERNETES,
   from: 'Go build',
-  seconds: 600,
+  seconds: 320,
   cacheKey: async () => [SUITE, JSON.stringify(PROGRAMS), ...SOURCE_FILES],
   make: async (folder, context) => {
     const module = join(folder, 'module');

@@ -14,7 +14,7 @@ const program = goPackage({
   name: NAME,
   version: VERSION,
   module: 'add-ons',
-  seconds: 240,
+  seconds: 160,
   binaries: { [NAME]: `${MODULE}/cmd/${NAME}` },
   unoptimized: UNOPTIMIZED_LIBRARIES,
 });

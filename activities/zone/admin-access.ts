@@ -13,6 +13,9 @@ import {
 import { sendApiServerGetRequest, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
+import type { ZoneLockCheckFactory } from '../cloud/fences.ts';
+import { withMutationGuard } from '../cloud/mutation-guard.ts';
+import type { InputWithZoneLockLease } from '../runtime/wrappers.ts';
 
 /** An attempt does not start with a certificate that expires sooner. */
 const MIN_REMAINING_MS = 40 * MINUTE;
@@ -21,10 +24,15 @@ const ADMIN_ONLY_PATH = `/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/
 
 type Activities = Readonly<Record<string, (input: object) => Promise<unknown>>>;
 
-/** Creates activities with `create`. Those that need `cluster-admin` are created again for each call, with that access. */
+/**
+ * Creates activities with `create`. Those that need `cluster-admin` are created again for each call, with that access.
+ *
+ * @param permits for activities that check their own lease, which then also covers the connecting
+ */
 export function withAdminAccess<A extends object>(
   settings: ZoneConnectionSettings,
   create: (settings: ZoneConnectionSettings) => A,
+  permits?: ZoneLockCheckFactory,
 ): A {
   const accessFor = asActivity('connect to the API server', (certificates: readonly string[]) =>
     adminAccess(settings, certificates),
@@ -32,7 +40,10 @@ export function withAdminAccess<A extends object>(
   const asAdmin =
     (name: string) =>
     async ({ adminCertificates = [], ...input }: InputWithAdminCertificates = {}) => {
-      const kubernetes = await accessFor(adminCertificates);
+      const connect = (): Promise<KubernetesAccess> => accessFor(adminCertificates);
+      const kubernetes = await (permits
+        ? withMutationGuard(permits((input as InputWithZoneLockLease).lease), connect)
+        : connect());
       return (create({ ...settings, kubernetes }) as Activities)[name]?.(input);
     };
   const all = Object.entries(create(settings));

@@ -1,5 +1,6 @@
 FROM node:24-bookworm-slim
 WORKDIR /app
 RUN npm install @aws-sdk/client-s3@3 postgres@4
-COPY shop.ts .
+# The installed package has this file as JavaScript.
+COPY shop.[jt]s shop.ts
 ENTRYPOINT ["node", "shop.ts"]

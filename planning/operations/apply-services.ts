@@ -63,7 +63,7 @@ async function prepareApplyServices(
   servicesFile: UserDocument,
   flags: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const bundles = new PendingBundles(sources.context);
+  const bundles = new PendingBundles(sources);
   const services = await readServices(servicesFile, { bundles, namespace: flags.namespace });
   const file = documentName(servicesFile);
   const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');

@@ -66,7 +66,7 @@ async function prepareRollingUpdate(
   service: string,
   flags: RollingUpdateOptions,
 ): Request {
-  const bundles = new PendingBundles(sources.context);
+  const bundles = new PendingBundles(sources);
   // Validate the file first, so that its errors are reported even if AWS is unreachable.
   const file =
     flags.file === undefined

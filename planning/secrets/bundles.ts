@@ -7,17 +7,18 @@ import { uploadSealed } from './resource-secrets.ts';
 
 /** Holds the contents of services' manifests from when they are read until the operation starts. */
 export class PendingBundles {
-  readonly #context: ZonewrightContext;
+  /** The context is loaded on first use, so that a bad file is reported without one. */
+  readonly #sources: { readonly context: ZonewrightContext };
   readonly #texts = new Map<string, string>();
 
-  constructor(context: ZonewrightContext) {
-    this.#context = context;
+  constructor(sources: { readonly context: ZonewrightContext }) {
+    this.#sources = sources;
   }
 
   /** The zone store's random key for the digests of Secrets, created on first use. If it is lost, services roll once. */
   digestKey(): Promise<string> {
-    const name = { bucket: this.#context.store.bucket, key: `${BUNDLES_FOLDER}digest-key` };
-    return withAws(this.#context, async (aws) => {
+    const name = { bucket: this.#sources.context.store.bucket, key: `${BUNDLES_FOLDER}digest-key` };
+    return withAws(this.#sources.context, async (aws) => {
       for (;;) {
         const key = await readObjectText(aws, name.bucket, name.key);
         if (key !== undefined) return key;
@@ -32,8 +33,8 @@ export class PendingBundles {
 
   async upload(): Promise<void> {
     for (const [digest, text] of this.#texts)
-      await withAws(this.#context, (aws) =>
-        uploadSealed(aws, this.#context.store.bucket, bundleKey(digest), text),
+      await withAws(this.#sources.context, (aws) =>
+        uploadSealed(aws, this.#sources.context.store.bucket, bundleKey(digest), text),
       );
   }
 }

@@ -87,7 +87,8 @@ test('the package has compiled code, and no TypeScript source, tests, benchmarks
 });
 
 test('every import is a file of the package or a declared dependency, and every dependency is used', () => {
-  const modules = files.filter((path) => /\.m?js$/.test(path));
+  // The example application installs its own dependencies.
+  const modules = files.filter((path) => /\.m?js$/.test(path) && !path.includes('examples/shop/'));
   // Fails on a relative import that does not resolve.
   const { metafile } = buildSync({
     absWorkingDir: LOCAL,
@@ -105,6 +106,8 @@ test('every import is a file of the package or a declared dependency, and every 
     .flatMap(({ imports }) => imports.filter(({ external }) => external).map(({ path }) => path))
     // The example pipeline imports the package itself.
     .filter((path) => !isBuiltin(path) && path !== project.name)
+    // The dispatcher computes the paths of its modules.
+    .filter((path) => !path.startsWith('./operations/*'))
     .map((path) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'));
   // These are loaded with `createRequire`, which esbuild does not follow.
   const required = [

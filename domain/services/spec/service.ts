@@ -43,7 +43,8 @@ const never = (why: string) =>
     .meta({ description: `Refused: ${why}.`, not: {} });
 
 const VOLUMES = 'a roll replaces instances with new ones, which cannot take over the volumes of the old ones';
-const SCALING = 'set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names';
+const SCALING =
+  'a roll needs a fixed number of instances; set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names';
 
 export const serviceSchema = z.strictObject({
   scheduling_group: schedulingGroupNameSchema

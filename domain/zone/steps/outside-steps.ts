@@ -10,13 +10,14 @@ import type { OutsideRoute } from '../spec/outside-networks.ts';
 import { certificateAuthorityStepId } from './access-steps.ts';
 import { routeTableStep, VPC_STEP } from './network-steps.ts';
 
-const PREFIX = 'network/outside-';
+const STEP_ID_START = 'network/outside-';
 export const ISSUER_KEYS_STEP: StepName<'issuer-keys'> = 'access/issuer-keys';
 
 /** The step that attaches the zone's VPC to a transit gateway, or peers it with a VPC. */
-export const connectionStep = (target: string): string => PREFIX + target;
+export const connectionStep = (target: string): string => STEP_ID_START + target;
 
-export const isOutsideStep = (step: string): boolean => step.startsWith(PREFIX) || step === ISSUER_KEYS_STEP;
+export const isOutsideStep = (step: string): boolean =>
+  step.startsWith(STEP_ID_START) || step === ISSUER_KEYS_STEP;
 
 export function outsideSteps(layout: ZoneLayout): PlannedStep[] {
   const steps = (layout.spec.network.routes ?? []).flatMap((route) => [
@@ -37,7 +38,7 @@ function attachmentSteps(
   const subnets = spec.availabilityZones.map((availabilityZone, at): PlannedStep => {
     const [name, cidr] = [`transit-${AZ_LETTERS[at]}`, transitSubnetCidr(addresses, at)];
     return {
-      step: `${PREFIX}subnet-${name}`,
+      step: `${STEP_ID_START}subnet-${name}`,
       kind: 'subnet',
       name: `${domain}-${name}`,
       summary: `creating subnet ${name} ${cidr} in ${availabilityZone}`,
