@@ -42,7 +42,8 @@ export async function readServices(file: UserDocument, options: ManifestOptions 
       file,
     );
   const bytes = file === '-' ? await buffer(process.stdin) : await readUserFile(file, 'the services');
-  return servicesFromDocument(await servicesWrittenIn(bytes, file, options), file);
+  const name = file === '-' ? 'the standard input' : file;
+  return servicesFromDocument(await servicesWrittenIn(bytes, name, options), name);
 }
 
 /** Parses a services file or Kubernetes manifests, for `servicesFromDocument`. */

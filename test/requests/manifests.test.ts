@@ -218,3 +218,15 @@ test('what cannot work, or what the zone forbids, is refused with the reason', a
   await refused(web(), /"elsewhere", where it runs/, applied(await read(web(), { namespace: 'elsewhere' })));
   await assert.rejects(read(web(), { namespace: 'kube-system' }), /install cluster add-ons/);
 });
+
+test('a database that is named after its application still starts first', async () => {
+  const container = { envFrom: [{ secretRef: { name: 'login' } }] };
+  const both = ['db', 'shop'].flatMap((name) => [deployment(name, { container }), service(name)]);
+  const { rolls } = plan(
+    await read([...both, object('Secret', 'login', { stringData: { host: 'db', database: 'shop' } })]),
+  );
+  assert.deepEqual(
+    rolls.map((one) => one.service),
+    ['db', 'shop'],
+  );
+});

@@ -60,6 +60,7 @@ export class Application {
   readonly #others: readonly ManifestObject[];
   readonly #workloads: readonly ManifestObject[];
   readonly #key: string | undefined;
+  readonly #configurations = new Map<ManifestObject, string>();
 
   /**
    * @param services the Deployment of each service, which is among `objects`
@@ -114,7 +115,9 @@ export class Application {
       template: { metadata: this.#withKeyedChecksums(template.metadata), spec },
       objects: all.map((one) => this.#listed(one, own.includes(one) ? roleOf(one, deployment) : 'copy')),
       bundle: hash('sha256', bundle),
-      after: this.#calledBy(deployment, used),
+      after: [...this.#services].flatMap(([service, other]) =>
+        this.#evidenceOfCalls(deployment, other) > this.#evidenceOfCalls(other, deployment) ? service : [],
+      ),
     };
     return { ...rollout, from, bundle };
   }
@@ -171,19 +174,29 @@ export class Application {
     return { ...metadata, annotations: Object.fromEntries(entries) };
   }
 
-  #calledBy(deployment: ManifestObject, configuration: readonly ManifestObject[]): string[] {
-    const values = configuration.flatMap(({ object }) =>
-      Object.values(mapAt(object, 'data')).map((value) =>
-        Buffer.from(String(value), object.kind === 'Secret' ? 'base64' : 'utf8').toString(),
-      ),
-    );
-    const words = new Set(
-      [stringifyExactJson(podSpecIn(deployment.object)), ...values].join(' ').split(/[^a-z0-9-]+/),
-    );
-    const named = this.#others.filter(({ object }) => words.has(object.metadata.name));
-    return [...this.#services].flatMap(([service, other]) =>
-      other !== deployment && named.some((one) => roleOf(one, other) === 'service') ? service : [],
-    );
+  /** 2 if the caller's configuration has a Service of the callee as an address, 1 if it only has that word, else 0. */
+  #evidenceOfCalls(caller: ManifestObject, callee: ManifestObject): number {
+    const text = this.#configurations.get(caller) ?? this.#configurationOf(caller);
+    this.#configurations.set(caller, text);
+    const names = this.#others
+      .filter((one) => roleOf(one, callee) === 'service')
+      .map(({ object }) => object.metadata.name.replaceAll(/\W/g, '\\$&'));
+    if (names.length === 0) return 0;
+    const word = String.raw`(?<![\w-])(${names.join('|')})(?![\w-])`;
+    const address = String.raw`(//|@|(host|addr|server)\w*\W+(value\W+)?)${word}|${word}:\d`;
+    return [word, address].filter((pattern) => new RegExp(pattern, 'i').test(text)).length;
+  }
+
+  #configurationOf({ object: deployment }: ManifestObject): string {
+    const entries = this.#others
+      .filter(({ object }) => isConfiguration(object) && isUsedBy(deployment, object))
+      .flatMap(({ object }) =>
+        Object.entries(mapAt(object, 'data')).map(
+          ([key, value]) =>
+            `${key} ${Buffer.from(String(value), object.kind === 'Secret' ? 'base64' : 'utf8').toString()}`,
+        ),
+      );
+    return [stringifyExactJson(podSpecIn(deployment)), ...entries].join('\n');
   }
 
   #keyedHash(value: unknown): string {

@@ -1,5 +1,5 @@
 /** Builds the image of the example application from this Node, because its Dockerfile needs a registry. */
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -21,9 +21,9 @@ export async function importShopImage(zone) {
       platform: 'node',
       outfile: join(files, 'shop.cjs'),
     });
-    cpSync(node, join(files, 'bin/node'), { dereference: true });
+    cpSync(realpathSync(node), join(files, 'bin/node'));
     for (const [library] of (await runHostCommand('ldd', [node])).matchAll(/\/\S+/g))
-      cpSync(library, join(files, library), { dereference: true });
+      cpSync(realpathSync(library), join(files, library));
     await writeContainerImagesTar(
       folder,
       files,
