@@ -63,7 +63,8 @@ export const kubernetesE2e: Tool = {
 /** Not busybox-static, whose shell ignores PATH and runs its own `nc`, which lacks options that the tests use. */
 const PACKAGES = ['bash', 'bind9-dnsutils', 'busybox', 'curl', 'iproute2', 'libc-bin', 'netcat-openbsd'];
 const COPIED = ['agnhost', 'nonewprivs', 'localhost.crt', 'localhost.key', 'data.json'];
-const LINKS = { 'agnhost-2': 'agnhost', 'bin/nc': 'nc.openbsd' };
+/** `sh` is bash, because Debian's BusyBox drops variables such as `data-1`. A test expects BusyBox's wording of `/bin/sh`. */
+const LINKS = { 'usr/bin/sh': '/bin/bash', 'agnhost-2': 'agnhost', 'bin/nc': 'nc.openbsd' };
 
 /** StatefulSet tests move `index.html` out of this folder to fail a readiness probe. */
 const HTDOCS = '/usr/local/apache2/htdocs';
