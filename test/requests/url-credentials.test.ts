@@ -67,6 +67,7 @@ before(async () => {
   sources = {
     context,
     tool,
+    temporal: () => Promise.reject(new Error('no Temporal server')),
     progress: (line: string) => void warnings.push(line),
   } as unknown as RequestDependencies;
 });

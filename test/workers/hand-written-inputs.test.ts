@@ -272,15 +272,22 @@ test("an inline zone file is checked with the worker's IAM role, and the approve
 });
 
 test("a full input gets the client's safety checks once its zone is locked", async () => {
-  const { manifest } = activeZone({ resources: [{ name: 'ebs', manifest: 'ebs.yaml', role: 'ebs-csi' }] });
+  const { manifest } = activeZone({ resources: [{ name: 'ebs', path: 'ebs.yaml', role: 'ebs-csi' }] });
   const { environment, imageId, spec } = manifest;
   const Body = JSON.stringify(manifest);
   await cloud.clients.s3.send(new PutObjectCommand({ Bucket: place.bucket, Key: manifestKey(zone), Body }));
-  const input = { environment, zone, bucket: place.bucket, imageId, spec: { ...spec, resources: undefined } };
+  const input = {
+    environment,
+    zone,
+    bucket: place.bucket,
+    imageId,
+    spec: { ...spec, resources: undefined },
+    resources: { apply: [], former: [], added: [], rendered: [] },
+  };
   const { hash } = planUpdate(manifest, input, nodeUserData);
   const id = await start('UpdateZone', { ...input, actor: 'alice', approvedPlan: hash });
   assert.match(
     (await failureOf(id)).message,
-    /"role: ebs-csi" while the cluster has PersistentVolumes.*nothing was created/s,
+    /nothing was created.*"role: ebs-csi" while the cluster has PersistentVolumes/s,
   );
 });
