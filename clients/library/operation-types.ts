@@ -960,9 +960,9 @@ export type ServicesFile = Readonly<
       readonly volume_claim_templates?: unknown | undefined;
       /** Refused: a roll replaces instances with new ones, which cannot take over the volumes of the old ones. */
       readonly volumeClaimTemplates?: unknown | undefined;
-      /** Refused: set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names. */
+      /** Refused: a roll needs a fixed number of instances; set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names. */
       readonly autoscaler?: unknown | undefined;
-      /** Refused: set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names. */
+      /** Refused: a roll needs a fixed number of instances; set num_instances, or put a HorizontalPodAutoscaler among the manifests that "from" names. */
       readonly autoscaling?: unknown | undefined;
     }
   >
