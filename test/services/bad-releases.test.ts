@@ -159,21 +159,6 @@ suite('a roll', { concurrency: 5, timeout: 600_000 }, () => {
     assert.equal((await handle.result()).instances, 'retried@3…4');
   });
 
-  test('gives a canary its percentage at each step', async () => {
-    const service = await running('canary', '1', 4);
-    const strategy = { canary: { traffic_percent: [5, 50] } };
-    const handle = await service.roll('2', { options: { soakSeconds: 0 }, with: { strategy } });
-    for (const percent of [5, 50]) {
-      const question = await waitForQuestion({ handle });
-      assert.match(question.text, new RegExp(`serving ${percent}% of the traffic`));
-      const answers = await service.answers(200);
-      assert.ok(Math.abs(answers[2] / 2 - percent) <= 2, JSON.stringify(answers));
-      await decide(handle, question, 'continue');
-    }
-    await handle.result();
-    assert.deepEqual(await service.answers(8), { 2: 8 });
-  });
-
   for (const [name, canary] of [
     ['asked', {}],
     ['timed', { pause_seconds: 300 }],
@@ -202,6 +187,22 @@ suite('a roll', { concurrency: 5, timeout: 600_000 }, () => {
     await handle.result();
     assert.ok(performance.now() - evictedAt >= 8_000);
   });
+});
+
+// Alone, because the other tests reload HAProxy, which starts its round-robin again.
+test('a roll gives a canary its percentage at each step', async () => {
+  const service = await running('canary', '1', 4);
+  const strategy = { canary: { traffic_percent: [5, 50] } };
+  const handle = await service.roll('2', { options: { soakSeconds: 0 }, with: { strategy } });
+  for (const percent of [5, 50]) {
+    const question = await waitForQuestion({ handle });
+    assert.match(question.text, new RegExp(`serving ${percent}% of the traffic`));
+    const answers = await service.answers(200);
+    assert.ok(Math.abs(answers[2] / 2 - percent) <= 2, JSON.stringify(answers));
+    await decide(handle, question, 'continue');
+  }
+  await handle.result();
+  assert.deepEqual(await service.answers(8), { 2: 8 });
 });
 
 test('a soak starts again, and does not fail, if an instance goes down with its node', async () => {
