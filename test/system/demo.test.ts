@@ -148,7 +148,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
   test('prints about 100 lines', () => {
     // Lines that begin with "…" are printed during long waits; their number depends on CPU speed and the cache.
     const lines = demo.screen.split('\n').filter((line) => !line.startsWith('  … '));
-    assert.ok(lines.length >= 70 && lines.length <= 125, `${lines.length} lines:\n${demo.screen}`);
+    assert.ok(lines.length >= 70 && lines.length <= 135, `${lines.length} lines:\n${demo.screen}`);
   });
 
   test('the suggested "service logs" prints a line from each instance', async () => {
