@@ -44,13 +44,21 @@ export interface NodeRemoveResult {
 
 const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];
 
-export type RemoveMachineInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
+export interface RemoveMachineInput extends Pick<
+  InputOf<'NodeRemove'>,
+  'zone' | 'bucket' | 'drainDeadlineMs'
+> {
+  /** When AWS terminates the machine, ISO 8601. The drain then asks no question, and ends before that time. */
+  readonly terminatesAt?: string | undefined;
+}
 
 /** The current state of a machine that is to be removed. */
 export interface StateOfMachineToRemove {
   readonly parts: readonly ManifestEntry[];
   readonly alive: boolean;
   readonly seen: NodeDescription | undefined;
+  /** Set by {@link emptyMachine}. */
+  readonly emptied?: { readonly missingCapacity: ServiceInstanceCounts | undefined };
 }
 
 export async function describeMachine(
@@ -67,19 +75,33 @@ export async function describeMachine(
   return { parts, alive, seen: await describeNode(operation, plan) };
 }
 
+/**
+ * Moves the pods off a machine, which can happen before or while its replacement joins. Pass the result to
+ * {@link removeMachine}, which then does not drain again.
+ */
+export async function emptyMachine(
+  operation: Operation,
+  input: RemoveMachineInput,
+  plan: RemovePlan,
+  state: StateOfMachineToRemove,
+): Promise<StateOfMachineToRemove> {
+  const { seen, alive, emptied } = state;
+  if (emptied !== undefined || seen?.uid === undefined) return state;
+  const missingCapacity = await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
+  return { ...state, emptied: { missingCapacity } };
+}
+
 /** Drains and deletes one machine according to an approved plan, and removes it from the zone manifest. */
 export async function removeMachine(
   operation: Operation,
   input: RemoveMachineInput,
   plan: RemovePlan,
-  { parts, alive, seen }: StateOfMachineToRemove,
+  state: StateOfMachineToRemove,
 ): Promise<NodeRemoveResult> {
+  const { parts, alive, seen } = state;
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
-  const missingCapacity =
-    seen?.uid === undefined
-      ? undefined
-      : await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
+  const { missingCapacity } = (await emptyMachine(operation, input, plan, state)).emptied ?? {};
   const isMember = await checkQuorumAfterRemoval(operation, plan);
   const short = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
     if (plan.role === 'border')
