@@ -216,12 +216,11 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /^"single" or "per-availability-zone"$/,
   ],
   ['IPv6', { 'network.ipv6': true }, 'network.ipv6', /IPv6 is not supported yet/],
-  ['spot workers', { 'workers.0.spot': true }, 'workers[0].spot', /spot instances are not supported yet/],
   [
     'a spot director',
     { 'director.spot': { maxPrice: 1 } },
     'director.spot',
-    /spot instances are not supported yet/,
+    /only worker nodes can be spot instances.*quorum/,
   ],
   ['two directors', { 'director.count': 2 }, 'director.count', /^1, 3 or 5$/],
   ['too many borders', { 'border.count': 31 }, 'border.count', /from 1 to 30/],

@@ -8,17 +8,16 @@ import {
   schedulingGroupNameSchema,
   instanceType,
   nodeLabelsSchema,
-  unsupportedFeatureSchema,
   wholeNumber,
 } from './fields.ts';
 import { instanceOptionFields } from '../../resources/instance-options.ts';
 import { DEFAULT_ETCD_QUOTA_GIB, MAX_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
+import { noSpotSchema, spotSchema } from './pool-fields.ts';
 
 const hardware = {
   instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),
   rootVolume: rootVolume.optional(),
   ...instanceOptionFields,
-  spot: unsupportedFeatureSchema('spot instances are'),
 };
 
 /**
@@ -30,6 +29,7 @@ const MAX_WORKERS = 990;
 export const borderSectionSchema = z
   .strictObject({
     ...hardware,
+    spot: noSpotSchema('borders carry all public traffic'),
     count: wholeNumber(1, maxMachinesOfRole('border')).default(1).meta({
       description:
         'Number of borders. They are spread over the availability zones, and each has an Elastic IP. Default: 1.',
@@ -58,6 +58,7 @@ export const borderSectionSchema = z
 export const directorSectionSchema = z
   .strictObject({
     ...hardware,
+    spot: noSpotSchema('etcd would lose its quorum'),
     etcdVolume: etcdVolume.optional(),
     etcdQuotaGib: wholeNumber(1, MAX_ETCD_QUOTA_GIB)
       .optional()
@@ -90,8 +91,13 @@ export const apiAccessSchema = z
 
 const pool = z.strictObject({
   ...hardware,
+  spot: spotSchema,
   dataVolume: dataVolume.optional(),
   count: wholeNumber(1, MAX_WORKERS).meta({ description: 'Number of worker nodes in the pool.' }),
+  maxSurge: wholeNumber(1, MAX_WORKERS).optional().meta({
+    description:
+      'How many nodes of the pool an update replaces at a time. Changing it replaces no machine. Default: 1.',
+  }),
   pods: z.boolean().optional().meta({
     description:
       'Set to false for machines that run no services or pods, such as database servers. They still get DNS names, health checks and replacement. Default: true.',
