@@ -15,6 +15,7 @@ import {
   type Filter,
   type Instance,
   type Volume,
+  type RunInstancesRequest,
 } from '@aws-sdk/client-ec2';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
@@ -33,6 +34,8 @@ import { attachVolume, ebsSettingsOf, blockDeviceMappingsForLaunch } from '../cl
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { retryWithinAttempt } from '../runtime/polling.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
+import { launchSpotOrFallback } from './spot-launch.ts';
+import { sendHeartbeat } from '../runtime/heartbeat.ts';
 
 type Plan = PlanOf<'instance'>;
 
@@ -68,7 +71,11 @@ export function instanceHandler({
       const userData = await readTextReferencedByPlan(s3, plan.userData, context.signal);
       const BlockDeviceMappings = await blockDeviceMappingsForLaunch(ec2, plan, context.signal);
       const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
-      const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
+      const launch = (one: RunInstancesRequest) => {
+        sendHeartbeat();
+        return ec2.send(new RunInstancesCommand(one), { abortSignal: context.signal });
+      };
+      const run = () => (plan.spot ? launchSpotOrFallback(request, plan.spot, launch) : launch(request));
       const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES);
       return refOf(requireAwsResponseField(Instances[0], 'Instances'));
     },
@@ -166,7 +173,10 @@ const interfaceOf = ({ networkInterfaceId, ...plan }: Plan) =>
 const comparedTo = (plan: Plan, instance: Instance) =>
   ({
     image: [instance.ImageId, plan.imageId],
-    type: [instance.InstanceType, plan.instanceType],
+    type: [
+      instance.InstanceType,
+      plan.spot?.instanceTypes.find((type) => type === instance.InstanceType) ?? plan.instanceType,
+    ],
     tenancy: [plan.tenancy && instance.Placement?.Tenancy, plan.tenancy],
     subnet: [instance.SubnetId, plan.subnetId],
     address: [plan.privateIp && instance.PrivateIpAddress, plan.privateIp],

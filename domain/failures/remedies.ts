@@ -22,6 +22,18 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
     /^(Vcpu|Instance)LimitExceeded$/,
     'Request more vCPUs in Service Quotas (Amazon EC2, running on-demand instances), or use smaller instance types',
   ],
+  [
+    /^MaxSpotInstanceCountExceeded$/,
+    'Request more vCPUs in Service Quotas (Amazon EC2, spot instance requests), or allow "spot.onDemandFallback"',
+  ],
+  [
+    /^(SpotMaxPriceTooLow|UnfulfillableCapacity)$/,
+    'AWS has no spot capacity there right now: wait a few minutes, add "spot.instanceTypes", or allow "spot.onDemandFallback"',
+  ],
+  [
+    /^AuthFailure\.ServiceLinkedRoleCreationNotPermitted$/,
+    'Run "aws iam create-service-linked-role --aws-service-name spot.amazonaws.com" as an administrator',
+  ],
   // Request, concurrency, tag and filter limits are excluded: they apply to a single request, or are transient.
   [
     /^(?!Request|Concurrent|Tag|Filter).*(LimitExceeded|LimitsExceeded)$|^TooManyHostedZones$|^DelegationSetNotAvailable$/,

@@ -77,7 +77,7 @@ const MANAGED_POLICY_LIMIT = 6_144;
 const WILDCARDS =
   `ec2:AuthorizeSecurityGroup*gress ec2:RevokeSecurityGroup*gress ec2:DescribeInstanceType* ec2:DescribeNetwork*
   ec2:DescribeTransitGateway* ec2:DescribeVpc* elasticloadbalancing:Describe* route53:ListHostedZones* s3:ListBucket*
-  servicequotas:Get*ServiceQuota`.split(/\s+/);
+  servicequotas:Get*ServiceQuota ec2:CreateNetworkAcl* ec2:CreateSubnet* kms:ReEncrypt*`.split(/\s+/);
 
 export function abbreviated(statement: PolicyStatement): PolicyStatement {
   const shorten = (action: string): string =>
@@ -254,6 +254,7 @@ const RULES: readonly Rule[] = [
     to(
       arn('iam', ':ACCOUNT:role/aws-service-role/elasticloadbalancing.*'),
       arn('iam', ':ACCOUNT:role/aws-service-role/transitgateway.*'),
+      arn('iam', ':ACCOUNT:role/aws-service-role/spot.*'),
     ),
   ],
   [

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { rootVolume } from '../volume.ts';
 import { instanceOptionFields } from './instance-options.ts';
 import { defineResourceKind } from './resource.ts';
+import { poolSettingFields } from './instance-pool-settings.ts';
 
 /** A reference to text in the zone store, with its checksum. Used for text too long for histories and manifests. */
 const storedText = z.strictObject({ bucket: z.string(), key: z.string(), sha256: z.string().length(64) });
@@ -15,6 +16,7 @@ export const instance = defineResourceKind({
     imageId: z.string(),
     instanceType: z.string(),
     ...instanceOptionFields,
+    ...poolSettingFields,
     subnetId: z.string(),
     /** The instance's private IP address. Default: EC2 chooses one. */
     privateIp: z.ipv4().optional(),
@@ -58,6 +60,8 @@ export const instance = defineResourceKind({
     'ec2:DescribeVolumes',
     'ec2:AttachVolume',
     'iam:PassRole',
+    // EC2 creates AWSServiceRoleForEC2Spot at the account's first spot launch.
+    'iam:CreateServiceLinkedRole',
     'ec2:CreateTags',
   ],
   readySeconds: 1,

@@ -18,11 +18,13 @@ import {
   type ExternalHost,
   type GenesisHost,
 } from '../../hosts.ts';
+import type { PoolSettings } from '../../resources/instance-pool-settings.ts';
+import { poolSettingsOf } from './pool-settings.ts';
 
 const DATA_GIB = 100;
 
 /** One machine of a zone, with its subnet and addresses assigned. */
-export interface MachinePlan extends InstanceOptions {
+export interface MachinePlan extends InstanceOptions, PoolSettings {
   /** The machine's name, e.g. `director-0`. The ids of its steps start with `machines/<name>/`. */
   readonly name: string;
   readonly role: MachineRole;
@@ -135,7 +137,8 @@ export function planMachineInSlot(spec: ZoneSpec, role: MachineRole, slot: numbe
     ...labelsForSchedulingGroups(groups),
     ...(pods === false ? { [NO_PODS_LABEL]: 'true' } : {}),
   };
-  return { ...machine, podCidr, labels: nodeLabels(spec, machine, poolLabels) };
+  const worker = { ...machine, ...poolSettingsOf(spec.workers[pool]!) };
+  return { ...worker, podCidr, labels: nodeLabels(spec, worker, poolLabels) };
 }
 
 /** Plans a worker node outside EC2. It gets its name and pod CIDR from its number (`slot`), and is in no node pool. */

@@ -11,6 +11,7 @@ import { nodeAcceptsPods, labelsForSchedulingGroups } from '../spec/node-labels.
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/replace.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { DEFAULT_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
+import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 
 /**
  * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
@@ -93,6 +94,7 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
     return false;
   return (
     (role !== 'worker' || dataVolumeMatchesPool(next, machine, pool)) &&
+    isEqualJson(pickPoolSettings(wanted), pickPoolSettings(actual)) &&
     isEqualJson(
       { instanceType, imageId, volume: rootVolume, ...pickInstanceOptions(wanted) },
       {

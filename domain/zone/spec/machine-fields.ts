@@ -119,6 +119,8 @@ const pool = z.strictObject({
     }),
 });
 
+export type WorkerPool = z.output<typeof pool>;
+
 export const workerPoolsSchema = z
   .array(pool, { error: 'a list of pools of worker nodes' })
   .min(1, { error: 'at least one pool of worker nodes' })

@@ -27,6 +27,7 @@ import { privateDnsRecordSteps } from '../dns/private-names.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { securityGroupRulesStep, securityGroupStep } from './rules.ts';
 import { persistentResourceSteps, persistentVolumeAndEniSettings } from './slot-steps.ts';
+import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 
 /** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
 export type RenderUserData = (config: MachineConfigInput) => string;
@@ -77,6 +78,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       instanceType,
       root: { encrypted: true, volume: rootVolume },
       ...pickInstanceOptions(machine),
+      ...pickPoolSettings(machine),
       ...persistentVolumeAndEniSettings(machine),
       ...(machine.etcdQuotaGib === undefined ? {} : { etcdQuotaGib: machine.etcdQuotaGib }),
       subnetId: output(subnetStep(subnet)),

@@ -20,6 +20,8 @@ export interface InstanceRecord {
   readonly encrypted: boolean;
   readonly vCpus: number;
   readonly tenancy: string;
+  /** True for the instance of a one-time spot request. */
+  readonly isSpot?: boolean;
   /** Instance store volumes. Their data survives a reboot but not a stop. */
   readonly diskIds: readonly string[];
   readonly interfaceId: string;

@@ -27,6 +27,11 @@ export function overlayTrackedInstanceState(world: SimulatedAccount, instance: X
   instance['rootDeviceName'] = record.rootDeviceName;
   instance['clientToken'] = record.clientToken ?? '';
   instance['placement'] = { ...xmlChild(instance, 'placement'), tenancy: record.tenancy };
+  delete instance['instanceLifecycle'];
+  if (record.isSpot) {
+    instance['instanceLifecycle'] = 'spot';
+    instance['spotInstanceRequestId'] = `sir-${record.id.slice(-8)}`;
+  }
   instance['reason'] = '';
   delete instance['stateReason'];
   if (record.reason !== undefined) {

@@ -7,6 +7,7 @@ import type { Emulator } from '../proxy/emulator.ts';
 import { ec2ResourceKindOfId, EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
 import { xmlItems, xmlChild, xmlText } from '../proxy/xml.ts';
+import { isSpotLaunch } from '../ec2/capacity.ts';
 
 /** Returns all permissions that the call requires. */
 export async function requiredPermissions(
@@ -111,8 +112,15 @@ async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<
     ...tagOnCreatePermissions(call, account),
     ...volumeKeyPermissions(call, account),
     ...(call.action === 'RunInstances' ? await passRolePermissions(call, account) : []),
+    ...(isSpotLaunch(call.params) ? [spotRolePermission(account)] : []),
   ];
 }
+
+/** Assumes the account's first spot launch, at which EC2 creates its service-linked role as the caller. */
+const spotRolePermission = ({ accountId }: EmulatedAccount): RequiredPermission => ({
+  action: 'iam:CreateServiceLinkedRole',
+  resource: `arn:aws:iam::${accountId}:role/aws-service-role/spot.amazonaws.com/AWSServiceRoleForEC2Spot`,
+});
 
 /**
  * Returns the KMS permissions needed to encrypt a volume, because EC2 uses the key with the caller's permissions.

@@ -8,6 +8,7 @@ import { faultSchema, type Faults } from './faults.ts';
 import { readMessageBody } from './forwarding.ts';
 import type { InventoryItem } from './inventory.ts';
 import type { Quotas } from './profiles.ts';
+import { capacitySchema, type Capacity } from '../ec2/capacity.ts';
 
 export interface ProxyControlApiDependencies {
   readonly log: CallLog;
@@ -26,12 +27,19 @@ export interface ProxyControlApiDependencies {
   readonly hollow: UnbootedInstanceApi;
   /** The account's service quotas. */
   readonly quotas: Quotas;
+  readonly capacity: Capacity;
 }
 
 const domainSchema = z.strictObject({ domain: z.string().regex(/^([a-z0-9-]+\.)+[a-z0-9-]+\.?$/) });
 
 const quotasSchema = z
-  .strictObject({ vCpus: z.number(), addresses: z.number(), vpcs: z.number(), routes: z.number() })
+  .strictObject({
+    vCpus: z.number(),
+    spotVCpus: z.number(),
+    addresses: z.number(),
+    vpcs: z.number(),
+    routes: z.number(),
+  })
   .partial();
 
 const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
@@ -61,6 +69,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const body: unknown = JSON.parse((await readMessageBody(request)).toString());
     return Object.assign(quotas, quotasSchema.parse(body));
   },
+  'POST /_sandbox/capacity': async ({ capacity }, request) =>
+    Object.assign(capacity, capacitySchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
   'POST /_sandbox/links': async ({ setLink }, request) => {
     const { instances, up } = linksSchema.parse(JSON.parse((await readMessageBody(request)).toString()));
     for (const id of instances) await setLink(id, up);

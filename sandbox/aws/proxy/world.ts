@@ -12,6 +12,7 @@ import type { AwsDelays, AwsProfile, Quotas } from './profiles.ts';
 import type { Route53 } from '../route53/service.ts';
 import type { XmlObject } from './xml.ts';
 import type { LoadBalancerNodeStarter } from '../../balancer/model.ts';
+import type { Capacity } from '../ec2/capacity.ts';
 
 export interface SimulatedAccount {
   readonly region: string;
@@ -20,6 +21,7 @@ export interface SimulatedAccount {
   readonly profile: AwsProfile;
   readonly delays: AwsDelays;
   readonly quotas: Quotas;
+  readonly capacity: Capacity;
   readonly emulator: Emulator;
   readonly identities: Identities;
   readonly images: ImageStore;

@@ -87,6 +87,10 @@ async function checkTransition(
   record: InstanceRecord,
 ): Promise<void> {
   const { id, state } = record;
+  if (call.action === 'StopInstances' && record.isSpot) {
+    const message = `You can't stop the Spot Instance '${id}' because it is associated with a one-time Spot Instance request.`;
+    throw new AwsError('UnsupportedOperation', message);
+  }
   if (!transition.from.includes(state) && !transition.idle.includes(state)) {
     const message = `The instance '${id}' is not in a state from which it can be ${transition.verb}.`;
     throw new AwsError('IncorrectInstanceState', message);

@@ -18,6 +18,7 @@ import { ROOT_VOLUME_GIB, type StoredImage } from '../ec2/images.ts';
 import { overlayTrackedInstanceState } from '../ec2/instance-view.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
+import { checkCapacity, checkVCpuQuota, isSpotLaunch } from '../ec2/capacity.ts';
 
 /** EC2's limit on user data before base64: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
 const MAX_USER_DATA_BYTES = 16 * 1024;
@@ -87,6 +88,7 @@ async function launchOne(
   const wantsPublic = original.params.get('NetworkInterface.1.AssociatePublicIpAddress') === 'true';
   const publicIp = wantsPublic ? await findUnusedElasticIp(world) : undefined;
   if (image.imdsSupport === 'v2.0') applyImds(params);
+  deleteParams(params, 'InstanceMarketOptions');
   const answer = await next({ ...original, params });
   const reservation = answer.document?.fields ?? {};
   const [instance] = xmlItems(reservation, 'instancesSet');
@@ -107,6 +109,7 @@ async function launchOne(
     interfaceId,
     diskIds,
     isHollow: params.get('InstanceType') === world.instances.hollowType,
+    isSpot: isSpotLaunch(original.params),
     tenancy: params.get('Placement.Tenancy') ?? 'default',
     rootDeviceName: image.rootDeviceName,
     ownInterfaceIds: nicGiven || kept ? [] : [interfaceId],
@@ -257,14 +260,12 @@ async function checkInstanceType(world: SimulatedAccount, params: URLSearchParam
     const message = `The architecture '${String(architectures)}' of the specified instance type does not match the architecture '${image.architecture}' of the specified AMI.`;
     throw new AwsError('InvalidParameterValue', message);
   }
-  await checkOffered(world, type, await zoneOf(world, params));
+  const zone = await zoneOf(world, params);
+  await checkOffered(world, type, zone);
   const vCpus = Number(xmlText(known, 'vCpuInfo', 'defaultVCpus') ?? '1');
-  const running = world.instances.all.filter(({ state }) => state === 'pending' || state === 'running');
-  const used = running.reduce((sum, record) => sum + record.vCpus, 0);
-  if (used + vCpus > world.quotas.vCpus) {
-    const message = `You have requested more vCPU capacity than your current vCPU limit of ${world.quotas.vCpus} allows for the instance bucket that the specified instance type belongs to.`;
-    throw new AwsError('VcpuLimitExceeded', message);
-  }
+  const launch = { type, zone, vCpus, isSpot: isSpotLaunch(params) };
+  checkVCpuQuota(world.quotas, world.instances.all, launch);
+  checkCapacity(world.capacity, launch);
   const [disks] = xmlItems(xmlChild(known, 'instanceStorageInfo'), 'disks');
   return { vCpus, disks: Number(xmlText(disks, 'count') ?? 0) };
 }

@@ -8,6 +8,7 @@ import type { SimulatedAccount } from '../proxy/world.ts';
 
 const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-1216C47A': 'vCpus',
+  'L-34B43A08': 'spotVCpus',
   'L-0263D0A3': 'addresses',
   'L-F678F1CE': 'vpcs',
   'L-93826ACB': 'routes',
