@@ -21,11 +21,9 @@ import { disruptionBudgetHandler } from './service/disruption-budget-handler.ts'
 import { discoveryMemberHandler, etcdMemberHandler, etcdVoterHandler } from './etcd/member-handlers.ts';
 import {
   nodeAdmissionHandler,
-  nodeCordonHandler,
   nodeHandler,
   nodeLabelsHandler,
   nodeOutOfServiceHandler,
-  nodeDeregistrationHandler,
 } from './node/node-handlers.ts';
 import { serviceDefinitionHandler, servicePlacementHandler } from './service/definition-handlers.ts';
 import {
@@ -59,6 +57,7 @@ import { serviceObjectsMutations } from './service/manifests/objects-mutations.t
 import { manifestDryRunQueries } from './service/manifests/dry-run-queries.ts';
 import { serviceObjectsHandler } from './service/manifests/objects-handler.ts';
 import type { ManifestsAccess } from './service/manifests/bundles.ts';
+import { drainUndoHandler, serialCordonHandler } from './node/drain-handlers.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
@@ -72,9 +71,9 @@ export const createZoneHandlers = (
     'discovery-member': discoveryMemberHandler(discovery),
     node: nodeHandler(kubernetes, settings),
     'node-admission': nodeAdmissionHandler(kubernetes, settings),
-    'node-cordon': nodeCordonHandler(kubernetes, settings),
+    'node-cordon': serialCordonHandler({ kubernetes, discovery }, settings),
     'node-labels': nodeLabelsHandler(kubernetes, settings),
-    'node-withdrawal': nodeDeregistrationHandler(kubernetes),
+    'node-withdrawal': drainUndoHandler({ kubernetes, discovery }),
     'node-out-of-service': nodeOutOfServiceHandler(kubernetes, settings),
     'etcd-member': etcdMemberHandler(clusters),
     'etcd-voter': etcdVoterHandler(clusters, settings),

@@ -30,6 +30,7 @@ import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
+import { keepStoppingAbandonedStandIns } from '../activities/service/abandoned-stand-ins.ts';
 
 const PKI = '/etc/zonewright/pki';
 const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PKI}/${name}.key` });
@@ -127,6 +128,9 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerOptions = {}): 
       message: "cannot update the services' host lists in the discovery etcd",
       error: reasonOf(error),
     }),
+  );
+  void keepStoppingAbandonedStandIns(access, ended.signal, (error) =>
+    writeLog({ level: 'WARN', message: 'cannot stop abandoned stand-ins', error: reasonOf(error) }),
   );
   process.once('SIGTERM', () => exitOnceStopped(worker));
   await worker.run();

@@ -27,6 +27,7 @@ import {
 import { podNameOf, listPodsOnNode, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
 import { syncHostPortIngressIps } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
+import { returnToLoadBalancers } from './load-balancers.ts';
 
 type Plan = PlanOf<'node'>;
 
@@ -119,8 +120,8 @@ type CordonPlan = PlanOf<'node-cordon'>;
 const ALREADY_CORDONED = ' (it was cordoned before)';
 
 /** Annotation that lists the nodes taking over this node's services: `ReplacementNodes` as JSON. */
-const SUCCESSORS = 'zonewright.dev/successors';
-const successorsIn = ({ metadata }: V1Node): ReplacementNodes =>
+export const SUCCESSORS = 'zonewright.dev/successors';
+export const successorsIn = ({ metadata }: V1Node): ReplacementNodes =>
   JSON.parse(metadata?.annotations?.[SUCCESSORS] ?? '{}') as ReplacementNodes;
 
 /**
@@ -167,11 +168,13 @@ export const nodeCordonHandler = (
     if (!node || nodeUid(node) !== ref.id) return;
     const before = node.metadata?.annotations?.[CORDONED_BY_ANNOTATION]?.endsWith(ALREADY_CORDONED) ?? false;
     await labelReplacementNodes(connectKubernetes(access, signal), node, successorsIn(node), false);
+    const balanced = returnToLoadBalancers(node);
     await patchNode(
       access,
       node,
       {
-        annotations: { [CORDONED_BY_ANNOTATION]: null, [SUCCESSORS]: null },
+        ...balanced,
+        annotations: { ...balanced.annotations, [CORDONED_BY_ANNOTATION]: null, [SUCCESSORS]: null },
         ...(before ? {} : { unschedulable: null }),
       },
       signal,

@@ -1,4 +1,4 @@
-import type { V1Node } from '@kubernetes/client-node';
+import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
 import {
@@ -18,11 +18,22 @@ import {
   nodeNotReadyReason,
   type PlannedNodeIdentity,
 } from '../cloud/kubernetes/nodes.ts';
-import { listDisruptionBudgets, podsByNode, listPodsOnNode, summarizePod } from '../cloud/kubernetes/pods.ts';
+import {
+  listDisruptionBudgets,
+  podsByNode,
+  listPodsOnNode,
+  summarizePod,
+  type KubernetesApis,
+} from '../cloud/kubernetes/pods.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { dataStoredOnNode } from '../cloud/kubernetes/persistent-volumes.ts';
+import {
+  budgetsMatchingPod,
+  type DisruptionBudgetView,
+} from '../../domain/zone/kubernetes/disruption-budgets.ts';
+import { findStandInCandidates } from '../service/stand-in-sets.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */
@@ -49,11 +60,13 @@ export const nodeQueries = (access: KubernetesAccess) => {
           cluster().core.listPersistentVolume(),
         ]);
         const stored = dataStoredOnNode(plan.node, pods, volumes.items);
+        const summary = summarizeNodeDrain(pods.map(summarizePod), budgets, temporalNow());
         return {
           ...(node === undefined ? {} : { uid: nodeUid(node) }),
           ready: node !== undefined && nodeNotReadyReason(node) === undefined,
           cordoned: node?.spec?.unschedulable === true,
-          ...summarizeNodeDrain(pods.map(summarizePod), budgets, temporalNow()),
+          ...summary,
+          ...(summary.services.length > 0 && { standIns: await expectedStandIns(cluster(), pods, budgets) }),
           ...(stored.length > 0 && { stored }),
         };
       },
@@ -113,6 +126,19 @@ export const nodeQueries = (access: KubernetesAccess) => {
     }),
   };
 };
+
+/** Leaves out the pods of a service that is already below its budget, because they block the drain all the same. */
+async function expectedStandIns(
+  cluster: KubernetesApis,
+  pods: readonly V1Pod[],
+  budgets: readonly DisruptionBudgetView[],
+): Promise<NonNullable<NodeDrainSummary['standIns']>> {
+  const broken = budgets.filter(({ healthy, desired }) => healthy < desired);
+  return (await findStandInCandidates(cluster, pods, budgets)).flatMap(({ pod, service }) => {
+    const view = summarizePod(pod);
+    return budgetsMatchingPod(view, broken).length > 0 ? [] : [{ pod: view.pod, service }];
+  });
+}
 
 function nodeState(node: V1Node, pods: ReadonlyMap<string, readonly PodView[]>): NodeState {
   const name = node.metadata?.name ?? '';

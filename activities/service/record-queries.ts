@@ -1,13 +1,15 @@
 import { Context } from '@temporalio/activity';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { type ZoneState, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
 import {
   readServicesSpecOrThrow,
   readActiveZoneState,
   type ZoneServicesLocation,
+  readZoneServices,
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { servicesWithoutSurge } from '../../domain/services/kubernetes/stand-ins.ts';
 
 type Aws = Pick<WorkerAwsClients, 'ec2' | 's3'>;
 
@@ -36,6 +38,15 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
       await checkBorders({ ec2, s3 }, name);
       const recorded = Object.entries(state.recorded).filter(([service]) => services.includes(service));
       return { recorded: Object.fromEntries(recorded) };
+    },
+  ),
+
+  /** Returns the services that must get no stand-ins in a drain. */
+  'services.withoutSurge': asActivity(
+    'read the strategies of the services',
+    async (name: ZoneServicesLocation): Promise<string[]> => {
+      const { manifest, stored } = await readZoneServices(s3, name, Context.current().cancellationSignal);
+      return servicesWithoutSurge(zoneStateOf(manifest, stored?.record).recorded);
     },
   ),
 

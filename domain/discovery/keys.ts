@@ -4,6 +4,7 @@ export const BORDERS_PREFIX = '/borders/';
 export const DEFINITIONS_PREFIX = '/definitions/';
 /** `/groups/<service>` lists the hosts that a service is placed on, whether or not they are up. */
 export const PLACEMENT_GROUPS_PREFIX = '/groups/';
+export const DRAIN_LOCKS_PREFIX = '/drain-locks/';
 export const NODES_PREFIX = '/nodes/';
 export const SERVICES_PREFIX = '/services/';
 export const ROUTER_REPORTS_PREFIX = '/routers/';

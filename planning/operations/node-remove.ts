@@ -19,6 +19,9 @@ import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
+import type { queryNodeLoad } from '../zones/inspect.ts';
+import { readZoneStateForManifest } from '../zones/zone-state.ts';
+import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
 
 /** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
 export async function prepare(
@@ -28,9 +31,7 @@ export async function prepare(
 ): Promise<OperationRequest<'NodeRemove'>> {
   const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
   const { plan, state } = await planRemoval(sources, zone, name, options);
-  // Only the zone's Temporal worker can list the node's pods.
-  const { queryNodeLoad } = await import('../zones/inspect.ts');
-  const load = plan.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), plan);
+  const load = await previewDrain(sources, plan);
   const { environment, domain, machine, instanceId, force, last, hash } = plan;
   return {
     type: 'NodeRemove',
@@ -52,6 +53,24 @@ export async function prepare(
     },
     done: formatNodeRemovalResult,
   };
+}
+
+/** What a drain of the machine would do. `undefined` if it has no node, or the zone does not respond. */
+export async function previewDrain(
+  sources: RequestDependencies,
+  plan: RemovePlan,
+): ReturnType<typeof queryNodeLoad> {
+  if (plan.node === undefined) return undefined;
+  // Only the zone's Temporal worker can list the node's pods.
+  const inspect = await import('../zones/inspect.ts');
+  const load = await inspect.queryNodeLoad(await sources.temporal(), plan);
+  if (!load?.standIns?.length) return load;
+  const { context } = sources;
+  const manifest = await findZone(plan.zone, context);
+  const { recorded } = await withAws(context, (aws) =>
+    readZoneStateForManifest(aws, context.store.bucket, manifest),
+  );
+  return withPlannedStandIns(load, servicesWithoutSurge(recorded));
 }
 
 async function planRemoval(
@@ -103,6 +122,10 @@ export function formatNodeRemovalPlan(
     `${machine} leaves ${domain}: ${instanceId === '' ? 'partly created, no known EC2 instance' : `${instanceId} (${state})`}, plan ${hash.slice(0, 12)}`,
     ...(unknown ? ["its pods are unknown: the zone's Temporal worker is not responding"] : []),
     ...list('pods that are evicted:', load?.evict ?? []),
+    ...list(
+      'of these, a stand-in on another node first takes over from:',
+      (load?.standIns ?? []).map(({ pod }) => pod),
+    ),
     ...list(
       `pods without a controller${force ? '' : ' (deleted after confirmation, or with --force)'}:`,
       load?.lost ?? [],

@@ -7,7 +7,6 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readPrices } from '../account/prices.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { queryNodeLoad } from '../zones/inspect.ts';
 import { findMachine, describeMachineStates } from '../zones/machines.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { recheckVersionSkew } from '../zones/skew.ts';
@@ -17,7 +16,12 @@ import {
   assertImageAndInstanceTypesAvailable,
   assertQuotaForJoins,
 } from './node-join.ts';
-import { formatNodeRemovalPlan, machineDestructionLines, formatNodeRemovalResult } from './node-remove.ts';
+import {
+  formatNodeRemovalPlan,
+  machineDestructionLines,
+  formatNodeRemovalResult,
+  previewDrain,
+} from './node-remove.ts';
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
@@ -46,7 +50,7 @@ export async function prepare(
     if (remove.role === 'worker') await assertQuotaForJoins(aws, sources, manifest, [join]);
     return (await describeMachineStates(aws, [found]))[0]?.state ?? 'unknown';
   });
-  const load = remove.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), remove);
+  const load = await previewDrain(sources, remove);
   const costs = monthlyCosts(join.steps, manifest.region, prices);
   const [joinSection, removalSection] = [
     formatNodeJoinPlan(join, costs),

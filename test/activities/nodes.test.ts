@@ -1,12 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { V1Node } from '@kubernetes/client-node';
-import {
-  advanceEvictions,
-  drainMutations,
-  type DrainInput,
-  type DrainResult,
-} from '../../activities/node/drain-mutations.ts';
+import { drainMutations, type DrainInput, type DrainResult } from '../../activities/node/drain-mutations.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { kubernetesErrorReason, retryAfterMs } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
@@ -32,6 +27,7 @@ import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { DRAIN_CASES } from './drain-cases.ts';
 import { addPod, createDrainCase } from './drained-node.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
+import { advanceEvictions } from '../../activities/node/evictions.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;

@@ -152,6 +152,16 @@ decisionTable({ type: 'NodeRemove', world, input }, [
 
   // Services that had instances on the node.
   {
+    when: 'the border can start stand-ins, and learns which services allow none',
+    answers: {
+      'node.look': { standIns: [{ pod: 'default/web-g1-1', service: 'web' }] },
+      'services.withoutSurge': () => ['db'],
+      'node.drain': ({ withoutSurge }) => (withoutSurge?.[0] === 'db' ? DEFAULT_REPLY : fails('Conflict')),
+    },
+    then: 'done',
+    gone: PARTS,
+  },
+  {
     when: 'a service returns to full capacity',
     then: 'done',
     gone: PARTS,

@@ -1,8 +1,10 @@
+import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { DrainInput, DrainResult } from '../../activities/node/drain-mutations.ts';
 import {
   blockedPodsFingerprint,
   blockedPodsText,
   type BlockedPod,
+  BEFORE_TERMINATION_MS,
 } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
@@ -12,7 +14,7 @@ import { isMachineRunning } from './machine.ts';
 import { askWhetherToTerminate } from './terminate-fallback.ts';
 
 type Known = Pick<DrainResult, 'ready' | 'blocked'>;
-type DrainedNode = RemovePlan & Known & { readonly uid: string };
+type DrainedNode = RemovePlan & Known & Pick<DrainInput, 'uid' | 'withoutSurge'>;
 type DrainRequest = Omit<DrainInput, 'known'>;
 
 /**
@@ -33,15 +35,8 @@ export async function drainNode(
   plan: DrainedNode,
   deadlineMs: number,
 ): Promise<DrainOutcome> {
-  const { node = '', instanceId, uid, machine, zone } = plan;
-  let order: DrainRequest = {
-    node,
-    instanceId,
-    uid,
-    operation: operation.id,
-    skipBudgets: false,
-    cordonedAt: new Date().toISOString(),
-  };
+  const { machine, zone } = plan;
+  let order = drainRequest(operation, plan);
   let until = Date.now() + deadlineMs;
   let known: Known = plan;
   for (let round = 1; ;) {
@@ -64,6 +59,65 @@ export async function drainNode(
     if (choice === 'skip-budgets') order = { ...order, skipBudgets: true };
     until = Date.now() + deadlineMs;
     round += 1;
+  }
+}
+
+const drainRequest = (
+  operation: Operation,
+  { node = '', instanceId, uid, withoutSurge }: DrainedNode,
+): DrainRequest => ({
+  node,
+  instanceId,
+  uid,
+  withoutSurge,
+  operation: operation.id,
+  skipBudgets: false,
+  cordonedAt: new Date().toISOString(),
+});
+
+/** Drains a node that AWS is about to terminate, without a question: within disruption budgets at first, then despite them. */
+export async function drainBeforeTermination(
+  operation: Operation,
+  plan: DrainedNode,
+  terminatesAt: string,
+): Promise<void> {
+  const request = { ...drainRequest(operation, plan), terminatesAt };
+  for (const skipBudgets of [false, true]) {
+    const until = Date.parse(terminatesAt) - BEFORE_TERMINATION_MS[skipBudgets ? 'end' : 'skipBudgets'];
+    const order = { ...request, skipBudgets };
+    const end = await unlessFailing(drainUntil(operation, plan, { order, until, known: plan }));
+    if (end === 'empty' || end === 'dead') return;
+  }
+}
+
+/** Advances such a drain by one more step, which passes the node's services on to a replacement that has joined since. */
+export async function handOverServices(
+  operation: Operation,
+  plan: DrainedNode,
+  terminatesAt: string,
+): Promise<void> {
+  const { machine, zone } = plan;
+  await unlessFailing(
+    operation.waitOrThrow['node.drain'](
+      { ...drainRequest(operation, plan), terminatesAt, skipBudgets: true },
+      {
+        what: `the services of ${machine} to be placed`,
+        then: 'the removal continues',
+        giveUpMs: RECHECK_MS,
+        zone,
+      },
+    ),
+  );
+}
+
+/** Returns `undefined` if a step fails, unless the operation was aborted or has lost the zone lock. */
+export async function unlessFailing<T>(step: Promise<T>): Promise<T | undefined> {
+  try {
+    return await step;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure) || isCancellation(error) || failureType(error) === 'Fenced')
+      throw error;
+    return undefined;
   }
 }
 
@@ -98,6 +152,7 @@ async function drainUntil(
   }: { readonly order: DrainRequest; readonly until: number; readonly known: Known },
 ): Promise<DrainOutcome | 'late'> {
   const { machine, zone } = plan;
+  const asks = order.terminatesAt === undefined;
   let { known } = before;
   for (;;) {
     const drain = { ...order, known: { ready: known.ready, blocked: blockedPodsFingerprint(known.blocked) } };
@@ -107,15 +162,14 @@ async function drainUntil(
       what: waitText(machine, known.blocked),
       giveUpMs: left,
       zone,
-      then: 'you are asked to wait, ignore the disruption budgets, terminate the machine, or abort',
+      then: asks
+        ? 'you are asked to wait, ignore the disruption budgets, terminate the machine, or abort'
+        : 'the remaining pods are deleted',
       summary: `draining ${machine}`,
     };
+    const wait = () => operation.waitOrThrow['node.drain'](drain, waiting);
     const status = await orLate(
-      operation.askOnFailure(
-        `draining ${machine}`,
-        () => operation.waitOrThrow['node.drain'](drain, waiting),
-        'GaveUp',
-      ),
+      asks ? operation.askOnFailure(`draining ${machine}`, wait, 'GaveUp') : wait(),
     );
     if (status === 'late') return 'late';
     // If the Node object was deleted, there are no pods left to evict.

@@ -23,11 +23,12 @@ import { createManifestEditor } from '../manifest/manifest.ts';
 import { deleteMachineFilesFromStore } from '../manifest/resources.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { removeEtcdMembers, checkQuorumAfterRemoval } from './director.ts';
-import { drainNode } from './drain.ts';
+import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
+import { withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
 
 export interface NodeRemoveResult {
   readonly zone: string;
@@ -52,18 +53,20 @@ export interface RemoveMachineInput extends Pick<
   readonly terminatesAt?: string | undefined;
 }
 
+type DescribedNode = NodeDescription & { readonly withoutSurge?: readonly string[] };
+
 /** The current state of a machine that is to be removed. */
 export interface StateOfMachineToRemove {
   readonly parts: readonly ManifestEntry[];
   readonly alive: boolean;
-  readonly seen: NodeDescription | undefined;
+  readonly seen: DescribedNode | undefined;
   /** Set by {@link emptyMachine}. */
   readonly emptied?: { readonly missingCapacity: ServiceInstanceCounts | undefined };
 }
 
 export async function describeMachine(
   operation: Operation,
-  { bucket, zone }: RemoveMachineInput,
+  { bucket, zone, terminatesAt }: RemoveMachineInput,
   plan: RemovePlan,
 ): Promise<StateOfMachineToRemove> {
   const wanted = { bucket, key: manifestKey(zone), ...selectorForMachineResources(plan.machine) };
@@ -72,7 +75,13 @@ export async function describeMachine(
     `reading the recorded resources of machine ${plan.machine}`,
   );
   const alive = await isMachineRunning(operation, plan);
-  return { parts, alive, seen: await describeNode(operation, plan) };
+  const seen = await (terminatesAt === undefined ? describeNode : describeNodeQuickly)(operation, plan);
+  if (seen?.standIns === undefined) return { parts, alive, seen };
+  const withoutSurge = await operation.read['services.withoutSurge'](
+    { bucket, zone },
+    'reading which services allow no extra instance',
+  );
+  return { parts, alive, seen: { ...withPlannedStandIns(seen, withoutSurge), withoutSurge } };
 }
 
 /**
@@ -86,8 +95,14 @@ export async function emptyMachine(
   state: StateOfMachineToRemove,
 ): Promise<StateOfMachineToRemove> {
   const { seen, alive, emptied } = state;
-  if (emptied !== undefined || seen?.uid === undefined) return state;
-  const missingCapacity = await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
+  if (seen?.uid === undefined) return state;
+  const node = { ...seen, uid: seen.uid };
+  if (emptied !== undefined) {
+    if (input.terminatesAt !== undefined)
+      await handOverServices(operation, { ...plan, ...node }, input.terminatesAt);
+    return state;
+  }
+  const missingCapacity = await emptyNode(operation, plan, node, alive, input);
   return { ...state, emptied: { missingCapacity } };
 }
 
@@ -157,6 +172,21 @@ async function describeNode(operation: Operation, plan: RemovePlan): Promise<Nod
   return seen;
 }
 
+/** Like {@link describeNode}, but gives up soon and without a question. */
+async function describeNodeQuickly(
+  operation: Operation,
+  { node, instanceId, machine, zone }: RemovePlan,
+): Promise<NodeDescription | undefined> {
+  if (node === undefined) return undefined;
+  const waiting = {
+    what: `the list of pods on ${machine}`,
+    then: 'it is not drained',
+    giveUpMs: MINUTE,
+    zone,
+  };
+  return unlessFailing(operation.waitOrThrow['node.look']({ node, instanceId }, waiting));
+}
+
 /** Describes a machine's removal for the approval prompt, starting with the pods that will block the drain. */
 export function describeMachineRemoval(
   { machine, domain }: RemovePlan,
@@ -178,13 +208,17 @@ export function describeMachineRemoval(
 async function emptyNode(
   operation: Operation,
   plan: RemovePlan,
-  seen: NodeDescription & { readonly uid: string },
+  seen: DescribedNode & { readonly uid: string },
   alive: boolean,
-  { drainDeadlineMs }: RemoveMachineInput,
+  { drainDeadlineMs, terminatesAt }: RemoveMachineInput,
 ): Promise<ServiceInstanceCounts | undefined> {
-  await confirmPodLoss(operation, plan, seen);
+  if (terminatesAt === undefined) await confirmPodLoss(operation, plan, seen);
   const counts = await countInstances(operation, plan, seen.services);
   await applyPlan(operation, drainSteps(plan).leave);
+  if (terminatesAt !== undefined) {
+    if (alive) await drainBeforeTermination(operation, { ...plan, ...seen }, terminatesAt);
+    return seen.services.length === 0 ? undefined : counts;
+  }
   const end = alive ? await drainNode(operation, { ...plan, ...seen }, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
   await confirmVolumeLoss(operation, plan, seen);

@@ -63,9 +63,12 @@ export async function podsByNode(
   return new Map([...byNode].map(([node, nodePods]) => [node, nodePods.map(({ view }) => view)]));
 }
 
-/** Lists the pods of all services. */
-export const listServicePods = async ({ core }: KubernetesApis): Promise<readonly V1Pod[]> =>
-  withoutFalseClaims(core, await core.listPodForAllNamespaces({ labelSelector: SERVICE_LABEL }));
+/** Lists the pods of all services, or those that a narrower selector matches. */
+export const listServicePods = async (
+  { core }: KubernetesApis,
+  labelSelector: string = SERVICE_LABEL,
+): Promise<readonly V1Pod[]> =>
+  withoutFalseClaims(core, await core.listPodForAllNamespaces({ labelSelector }));
 
 export const listDisruptionBudgets = async ({
   policy,
@@ -81,6 +84,7 @@ function budgetView({ metadata, spec, status }: V1PodDisruptionBudget): Disrupti
     allowed: status?.disruptionsAllowed ?? 0,
     healthy: status?.currentHealthy ?? 0,
     desired: status?.desiredHealthy ?? 0,
+    ...((spec?.minAvailable === '100%' || /^0%?$/.test(String(spec?.maxUnavailable))) && { needsAll: true }),
     freesUnready: spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow',
     counted: (status?.observedGeneration ?? 0) >= (metadata?.generation ?? 0),
     ...(failure === undefined ? {} : { failure }),

@@ -11,7 +11,7 @@ import { undefinedIf404 } from './errors.ts';
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 
 /** A custom `loadBalancerClass`, so that no load balancer controller handles the Services that expose worker ports. */
-const CLASS = 'zonewright.dev/host-port';
+export const WORKER_PORT_CLASS = 'zonewright.dev/host-port';
 
 const named = (service: string) => ({ name: `${service}-host`, namespace: SERVICES_NAMESPACE });
 
@@ -33,7 +33,7 @@ export async function openPortOnWorkerNodes(
         metadata: { ...named(service), labels: { ...MANAGED_BY_LABEL, [SERVICE_LABEL]: service } },
         spec: {
           type: 'LoadBalancer',
-          loadBalancerClass: CLASS,
+          loadBalancerClass: WORKER_PORT_CLASS,
           allocateLoadBalancerNodePorts: false,
           selector: { [SERVICE_LABEL]: service },
           ports: [{ name: SERVING_PORT_NAME, port, targetPort: SERVING_PORT_NAME }],
@@ -49,7 +49,7 @@ export async function syncHostPortIngressIps({ core }: Cluster): Promise<void> {
     namespace: SERVICES_NAMESPACE,
     labelSelector: SERVICE_LABEL,
   });
-  const ours = all.items.filter(({ spec }) => spec?.loadBalancerClass === CLASS);
+  const ours = all.items.filter(({ spec }) => spec?.loadBalancerClass === WORKER_PORT_CLASS);
   if (ours.length === 0) return;
   const nodes = (await core.listNode()).items.flatMap(({ status }) => status?.addresses ?? []);
   const ingress = nodes.filter(({ type }) => type === 'InternalIP').map(({ address: ip }) => ({ ip }));

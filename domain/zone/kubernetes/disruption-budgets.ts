@@ -21,6 +21,8 @@ export interface DisruptionBudgetView {
   readonly allowed: number;
   readonly healthy: number;
   readonly desired: number;
+  /** Set for `maxUnavailable: 0` and `minAvailable: 100%`, which more pods cannot satisfy. */
+  readonly needsAll?: true;
   /** True for `unhealthyPodEvictionPolicy: AlwaysAllow`: unready pods can always be evicted. */
   readonly freesUnready: boolean;
   /** Whether the PodDisruptionBudget's status is up to date with its current spec. */

@@ -13,7 +13,7 @@ export interface BlockedPod {
   readonly pod: string;
   /**
    * What blocks the pod. `eviction`: a disruption budget forbids evicting it, though it could be deleted. `routers`:
-   * routers still send requests to it. `end`: it is still terminating after its grace period.
+   * routers still send requests to it, or to its stand-in. `end`: it is still terminating after its grace period.
    */
   readonly by: 'eviction' | 'routers' | 'end';
   /** The reason, e.g. "The disruption budget web needs 2 healthy pods and has 2 currently". */
@@ -33,6 +33,8 @@ export interface NodeDrainSummary {
   readonly stored?: readonly string[];
   /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
+  /** Service instances that get a stand-in before their eviction. Absent without services, or if the border is older than 0.4.0. */
+  readonly standIns?: readonly { readonly pod: string; readonly service: string }[];
   /** Pods that stay until the machine is terminated: DaemonSet pods and static pods. */
   readonly stay: readonly string[];
 }
@@ -58,6 +60,9 @@ export function summarizeNodeDrain(
     stay: names(pods.filter((pod) => !needsEviction(pod) && !isPodFinished(pod))),
   };
 }
+
+/** How long before AWS terminates a machine its drain starts to ignore budgets, then also routers, and then ends. */
+export const BEFORE_TERMINATION_MS = { skipBudgets: 50_000, skipRouters: 25_000, end: 10_000 } as const;
 
 /** How long after the grace period a kubelet may take to report that a pod has terminated. */
 const CONFIRMED_MS = 10_000;

@@ -1,0 +1,171 @@
+/** Starts stand-ins before a drain evicts their originals, and stops them once those serve on other nodes. */
+import type { V1Pod } from '@kubernetes/client-node';
+import { isStandIn } from '../../domain/services/kubernetes/stand-ins.ts';
+import { truncate } from '../../domain/text/truncate.ts';
+import { httpStatusOfKubernetesError, kubernetesErrorReason } from '../cloud/kubernetes/errors.ts';
+import {
+  listDisruptionBudgets,
+  podNameOf,
+  setPodDeregistered,
+  summarizePod,
+  whyPodIsDown,
+  type KubernetesApis,
+} from '../cloud/kubernetes/pods.ts';
+import type { ServicesAccess } from '../service/access.ts';
+import { readEffectiveRouting } from '../service/current-routing.ts';
+import {
+  createStandIn,
+  deleteStandIn,
+  findStandInCandidates,
+  giveUpStandIn,
+  instanceNumberOf,
+  listStandIns,
+  renewStandIn,
+  serves,
+  type StandIn,
+  type StandInCandidate,
+} from '../service/stand-in-sets.ts';
+import { drainStatus, type EvictionOptions, type EvictionStatus } from './evictions.ts';
+
+export interface StandInOptions extends EvictionOptions {
+  readonly node: string;
+  /** The services that must get no stand-ins. If this is absent, no service gets any. */
+  readonly withoutSurge?: readonly string[] | undefined;
+}
+
+interface Drain extends StandInOptions {
+  readonly cluster: KubernetesApis;
+  readonly access: ServicesAccess;
+}
+
+const RENEW_MS = 15_000;
+/** How long a pod may be without a node before the zone counts as having no room for it. */
+const NO_ROOM_MS = 10_000;
+/** How long an optional stand-in may take to start. */
+const START_MS = 300_000;
+
+/** Advances every stand-in of a drain by one step. Returns the pods that can be evicted now, and what else to wait for. */
+export async function advanceStandIns(
+  drain: Drain,
+  pods: readonly V1Pod[],
+): Promise<{ readonly free: readonly V1Pod[]; readonly waits: readonly EvictionStatus[] }> {
+  const { cluster, node, withoutSurge, skipBudgets } = drain;
+  const standIns = withoutSurge === undefined ? [] : await listStandIns(cluster, node);
+  const lacking = pods.filter(
+    (pod) => !standIns.some(({ original }) => original?.metadata?.uid === pod.metadata?.uid),
+  );
+  // The drain that has started a stand-in on this node also stops it.
+  const foreign = skipBudgets
+    ? []
+    : pods.filter((pod) => isStandIn(summarizePod(pod)) && !summarizePod(pod).withdrawn);
+  const started = (await candidatesAmong(drain, lacking)).map((one) => start(drain, one));
+  const waits = [
+    ...(await Promise.all([...started, ...standIns.map((one) => advance(drain, one))])),
+    ...foreign.map((pod) => held(pod, 'it stands in for an instance that is still moving')),
+  ].filter((wait) => wait !== undefined);
+  const free = pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
+  return { free, waits };
+}
+
+const held = (pod: V1Pod, because: string): EvictionStatus => ({
+  blocked: { pod: summarizePod(pod).pod, by: 'eviction', because },
+});
+
+async function candidatesAmong(
+  { cluster, withoutSurge, skipBudgets, terminatesAt }: Drain,
+  pods: readonly V1Pod[],
+): Promise<readonly StandInCandidate[]> {
+  if (withoutSurge === undefined || skipBudgets || pods.length === 0) return [];
+  const budgets = await listDisruptionBudgets(cluster);
+  const all = await findStandInCandidates(cluster, pods, budgets, terminatesAt !== undefined);
+  return all.filter(({ service }) => !withoutSurge.includes(service));
+}
+
+async function start({ cluster }: Drain, candidate: StandInCandidate): Promise<EvictionStatus | undefined> {
+  const { pod, need } = candidate;
+  try {
+    await createStandIn(cluster, candidate);
+    return held(pod, 'waiting for its stand-in to be created');
+  } catch (error) {
+    // A quota or an admission policy can refuse it.
+    if (![400, 403, 422].includes(httpStatusOfKubernetesError(error) ?? 0)) throw error;
+    return need === 'optional'
+      ? undefined
+      : held(pod, `its stand-in was refused: ${kubernetesErrorReason(error)}`);
+  }
+}
+
+async function advance(drain: Drain, standIn: StandIn): Promise<EvictionStatus | undefined> {
+  const { cluster, node } = drain;
+  const { pod, original, isOptional, isSurplus } = standIn;
+  if (Date.now() > standIn.renewedAt + RENEW_MS) await renewStandIn(cluster, standIn);
+  if (original?.spec?.nodeName === node && !isSurplus)
+    return serves(original) ? holdOriginal(drain, standIn, original) : undefined;
+  // The stand-in may have taken the only place, for example because of a host port.
+  if (isOptional && lacksRoom(original) && pod?.spec?.nodeName) {
+    await deleteStandIn(cluster, standIn);
+    return undefined;
+  }
+  return stopStandIn(drain, standIn);
+}
+
+/** Returns why the original must keep serving, or `undefined` once it may go. */
+async function holdOriginal(
+  drain: Drain,
+  standIn: StandIn,
+  original: V1Pod,
+): Promise<EvictionStatus | undefined> {
+  const { cluster, access, skipBudgets, terminatesAt } = drain;
+  const { pod, service, isOptional, isGivenUp, createdAt } = standIn;
+  if (isGivenUp) return undefined;
+  if (pod && summarizePod(pod).withdrawn) {
+    await stopStandIn(drain, standIn);
+    return held(original, 'waiting for an earlier stand-in to stop');
+  }
+  if (await isRouted(access, service, pod)) return undefined;
+  const isLate = Date.now() > createdAt + (pod?.spec?.nodeName ? START_MS : NO_ROOM_MS);
+  // Before a termination by AWS, the machine's replacement may still bring room.
+  if (terminatesAt === undefined && (skipBudgets || (isOptional && isLate)))
+    await giveUpStandIn(cluster, standIn);
+  return skipBudgets
+    ? undefined
+    : held(original, `waiting for its stand-in to serve: ${await whyDown(cluster, pod)}`);
+}
+
+/** Deregisters, drains and deletes a stand-in, once its original serves. Returns `undefined` when it is deleted. */
+export async function stopStandIn(
+  { cluster, access, operation }: Pick<Drain, 'cluster' | 'access' | 'operation'>,
+  standIn: StandIn,
+): Promise<EvictionStatus | undefined> {
+  const { pod, original, service, isSurplus, namespace, originalName } = standIn;
+  if (pod?.spec?.nodeName) {
+    if (!summarizePod(pod).withdrawn) {
+      if (!isSurplus && !(await isRouted(access, service, original))) {
+        const because = `its stand-in stays until it serves again: ${await whyDown(cluster, original)}`;
+        return { blocked: { pod: `${namespace}/${originalName}`, by: 'routers', because } };
+      }
+      await setPodDeregistered(cluster, podNameOf(pod), operation);
+      return {};
+    }
+    const wait = await drainStatus(cluster, pod, await readEffectiveRouting(access, service));
+    if (wait) return wait;
+  }
+  await deleteStandIn(cluster, standIn);
+  return undefined;
+}
+
+async function isRouted(access: ServicesAccess, service: string, pod: V1Pod | undefined): Promise<boolean> {
+  if (pod === undefined || !serves(pod)) return false;
+  const { hosts, definition } = await readEffectiveRouting(access, service);
+  return definition === undefined || hosts.has(instanceNumberOf(pod));
+}
+
+export const lacksRoom = (pod: V1Pod | undefined): boolean =>
+  pod !== undefined &&
+  !pod.spec?.nodeName &&
+  Date.now() > Number(pod.metadata?.creationTimestamp) + NO_ROOM_MS;
+
+const whyDown = async ({ core }: KubernetesApis, pod: V1Pod | undefined): Promise<string> =>
+  pod === undefined
+    ? 'Kubernetes has not created the pod'
+    : truncate(await whyPodIsDown(core, { ...podNameOf(pod), status: pod.status ?? {} }), 160);

@@ -1,0 +1,244 @@
+/** Creates, reads and deletes the StatefulSets of stand-ins: see `domain/services/kubernetes/stand-ins.ts`. */
+import type { V1Pod, V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
+import {
+  INSTANCE_NUMBER_LABEL,
+  SERVICE_LABEL,
+  SERVING_PORT_ANNOTATION,
+} from '../../domain/discovery/values.ts';
+import { markedNamespace, NAMESPACE_LABEL } from '../../domain/services/kubernetes/namespace-marker.ts';
+import {
+  GENERATION_LABEL,
+  MANAGED_BY_LABEL,
+  SERVICES_NAMESPACE,
+} from '../../domain/services/kubernetes/objects.ts';
+import {
+  isStandIn,
+  STAND_IN_LABEL,
+  standInIdentity,
+  standInNeed,
+  type StandInNeed,
+} from '../../domain/services/kubernetes/stand-ins.ts';
+import type { DisruptionBudgetView } from '../../domain/zone/kubernetes/disruption-budgets.ts';
+import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
+import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import {
+  listServicePods,
+  podNameOf,
+  summarizePod,
+  type KubernetesApis,
+  type PodName,
+} from '../cloud/kubernetes/pods.ts';
+
+/** Annotations of a stand-in's StatefulSet. */
+const NODE = 'zonewright.dev/drained-node';
+const NEED = 'zonewright.dev/need';
+export const RENEWED_AT_ANNOTATION = 'zonewright.dev/renewed-at';
+
+/** A stand-in, named by its StatefulSet. */
+export interface StandIn extends PodName {
+  readonly service: string;
+  /** The node whose drain started it. */
+  readonly node: string;
+  readonly isOptional: boolean;
+  /** True if it could not start. Its empty StatefulSet keeps the drain from trying again. */
+  readonly isGivenUp: boolean;
+  readonly createdAt: number;
+  readonly renewedAt: number;
+  readonly pod: V1Pod | undefined;
+  readonly originalName: string;
+  /** The instance that it stands in for, on the drained node or on its next one. */
+  readonly original: V1Pod | undefined;
+  /** True if the service has been scaled down, so that the original does not return. */
+  readonly isSurplus: boolean;
+}
+
+export interface StandInCandidate {
+  readonly pod: V1Pod;
+  readonly service: string;
+  readonly set: V1StatefulSet;
+  readonly need: StandInNeed;
+}
+
+export const instanceNumberOf = ({ metadata }: V1Pod): number =>
+  Number(metadata?.labels?.[INSTANCE_NUMBER_LABEL]);
+export const serves = (pod: V1Pod | undefined): boolean =>
+  pod !== undefined && isPodServing(summarizePod(pod));
+
+async function listSets(
+  { apps }: KubernetesApis,
+  namespaces: readonly string[],
+  labelSelector: string,
+): Promise<V1StatefulSet[]> {
+  const lists = [...new Set(namespaces)].map((namespace) =>
+    apps.listNamespacedStatefulSet({ namespace, labelSelector }).catch((error: unknown) => {
+      // The border loses its role in a namespace that is being deleted.
+      if (httpStatusOfKubernetesError(error) !== 403) throw error;
+      return { items: [] };
+    }),
+  );
+  return (await Promise.all(lists)).flatMap(({ items }) => items);
+}
+
+/** Selects the pods that should get a stand-in before their eviction. */
+export async function findStandInCandidates(
+  cluster: KubernetesApis,
+  pods: readonly V1Pod[],
+  budgets: readonly DisruptionBudgetView[],
+  isUrgent = false,
+): Promise<StandInCandidate[]> {
+  const instances = pods.filter((pod) => {
+    const view = summarizePod(pod);
+    return view.service !== undefined && isPodServing(view) && !isStandIn(view) && !writesToDataVolume(pod);
+  });
+  const sets = await listSets(
+    cluster,
+    instances.map((pod) => podNameOf(pod).namespace),
+    SERVICE_LABEL,
+  );
+  return instances.flatMap((pod) => {
+    const view = summarizePod(pod);
+    const { service = '' } = view;
+    const [set, ...others] = sets.filter(
+      ({ metadata, spec }) => metadata?.labels?.[SERVICE_LABEL] === service && spec?.replicas !== 0,
+    );
+    // In an unfinished roll, the routers would take every stand-in for the new version.
+    if (!set?.spec || others.length > 0 || set.spec.template.spec?.nodeName) return [];
+    const need = standInNeed(view, set.spec.replicas ?? 0, budgets, isUrgent);
+    return need === undefined ? [] : [{ pod, service, set, need }];
+  });
+}
+
+/** A stand-in for such a pod would serve without its data. */
+const writesToDataVolume = ({ spec }: V1Pod): boolean =>
+  (spec?.containers ?? [])
+    .flatMap(({ volumeMounts = [] }) => volumeMounts.filter(({ readOnly }) => readOnly !== true))
+    .some(({ name }) =>
+      spec?.volumes?.some((one) => one.name === name && `${one.hostPath?.path}/`.startsWith('/srv/data/')),
+    );
+
+/** The StatefulSet has no service label, so it does not count as a generation. It is deleted with its generation. */
+export async function createStandIn(
+  { apps }: KubernetesApis,
+  { pod, service, set, need }: StandInCandidate,
+): Promise<void> {
+  const { name, number } = standInIdentity(service, instanceNumberOf(pod));
+  const { namespace, name: original } = podNameOf(pod);
+  const matchLabels = { [STAND_IN_LABEL]: original };
+  const owner = { name: set.metadata?.name ?? '', uid: set.metadata?.uid ?? '' };
+  const body: V1StatefulSet = {
+    metadata: {
+      name,
+      labels: { ...matchLabels, ...MANAGED_BY_LABEL },
+      annotations: {
+        [NODE]: pod.spec?.nodeName ?? '',
+        [NEED]: need,
+        [RENEWED_AT_ANNOTATION]: new Date().toISOString(),
+      },
+      ownerReferences: [{ apiVersion: 'apps/v1', kind: 'StatefulSet', ...owner }],
+    },
+    spec: {
+      serviceName: set.spec?.serviceName ?? service,
+      podManagementPolicy: 'Parallel',
+      replicas: 1,
+      ordinals: { start: number },
+      selector: { matchLabels },
+      template: templateOf(set.spec?.template ?? {}, matchLabels),
+    },
+  };
+  await apps
+    .createNamespacedStatefulSet({ namespace, body, fieldManager: 'zonewright' })
+    .catch((error: unknown) => {
+      if (httpStatusOfKubernetesError(error) !== 409) throw error;
+    });
+}
+
+function templateOf(
+  original: V1PodTemplateSpec,
+  labels: Readonly<Record<string, string>>,
+): V1PodTemplateSpec {
+  const template = structuredClone(original);
+  const { metadata, spec } = template;
+  // With `one_per_node`, the stand-in would keep the original off the only free node.
+  if (metadata?.annotations?.[SERVING_PORT_ANNOTATION] === undefined) delete spec?.affinity?.podAntiAffinity;
+  if (metadata) metadata.labels = { ...metadata.labels, ...labels, [GENERATION_LABEL]: '0' };
+  return template;
+}
+
+/** Lists the stand-ins that the drain of `node` has started (default: all). */
+export async function listStandIns(cluster: KubernetesApis, node?: string): Promise<StandIn[]> {
+  const markers = await cluster.core.listNamespacedService({
+    namespace: SERVICES_NAMESPACE,
+    labelSelector: NAMESPACE_LABEL,
+  });
+  const all = await listSets(
+    cluster,
+    [SERVICES_NAMESPACE, ...markers.items.map(markedNamespace)],
+    STAND_IN_LABEL,
+  );
+  const sets = all.filter(({ metadata }) => node === undefined || metadata?.annotations?.[NODE] === node);
+  if (sets.length === 0) return [];
+  const names = sets.flatMap((set) => [originalNameOf(set), ...podNamesOf(set)]);
+  const [pods, generations] = await Promise.all([
+    listServicePods(cluster, `statefulset.kubernetes.io/pod-name in (${names.join(',')})`),
+    listSets(
+      cluster,
+      sets.map(({ metadata }) => metadata?.namespace ?? ''),
+      SERVICE_LABEL,
+    ),
+  ]);
+  const wanted = new Set(generations.flatMap(podNamesOf));
+  return sets.map((set) => standInOf(set, pods, wanted));
+}
+
+const originalNameOf = ({ metadata }: V1StatefulSet): string => metadata?.labels?.[STAND_IN_LABEL] ?? '';
+const podNamesOf = ({ metadata, spec }: V1StatefulSet): string[] =>
+  Array.from(
+    { length: spec?.replicas ?? 0 },
+    (_, at) => `${metadata?.name}-${(spec?.ordinals?.start ?? 0) + at}`,
+  );
+
+function standInOf(set: V1StatefulSet, pods: readonly V1Pod[], wanted: ReadonlySet<string>): StandIn {
+  const { name = '', namespace = '', uid = '', annotations = {}, creationTimestamp } = set.metadata ?? {};
+  const originalName = originalNameOf(set);
+  return {
+    name,
+    namespace,
+    uid,
+    originalName,
+    service: set.spec?.template.metadata?.labels?.[SERVICE_LABEL] ?? '',
+    node: annotations[NODE] ?? '',
+    isOptional: annotations[NEED] === 'optional',
+    isGivenUp: set.spec?.replicas === 0,
+    createdAt: Number(creationTimestamp),
+    renewedAt: Date.parse(annotations[RENEWED_AT_ANNOTATION] ?? '') || 0,
+    pod: pods.find(({ metadata }) => metadata?.ownerReferences?.some((owner) => owner.uid === uid)),
+    original: pods.find(
+      ({ metadata }) => metadata?.namespace === namespace && metadata.name === originalName,
+    ),
+    isSurplus: !wanted.has(originalName),
+  };
+}
+
+async function patch({ apps }: KubernetesApis, { name, namespace }: StandIn, body: object): Promise<void> {
+  await undefinedIf404(
+    apps.patchNamespacedStatefulSet({ name, namespace, body, fieldManager: 'zonewright' }),
+  );
+}
+
+/** Shows the borders that the stand-in is not abandoned. */
+export const renewStandIn = (cluster: KubernetesApis, standIn: StandIn): Promise<void> =>
+  patch(cluster, standIn, {
+    metadata: { annotations: { [RENEWED_AT_ANNOTATION]: new Date().toISOString() } },
+  });
+
+export const giveUpStandIn = (cluster: KubernetesApis, standIn: StandIn): Promise<void> =>
+  patch(cluster, standIn, { spec: { replicas: 0 } });
+
+export async function deleteStandIn(
+  { apps }: KubernetesApis,
+  { name, namespace, uid }: StandIn,
+): Promise<void> {
+  await undefinedIf404(
+    apps.deleteNamespacedStatefulSet({ name, namespace, body: { preconditions: { uid } } }),
+  );
+}

@@ -1,0 +1,57 @@
+/**
+ * A stand-in is a temporary copy of a service instance, which serves while a drain moves that instance. It has its own
+ * StatefulSet, so the service's replica count, autoscaler and spread over nodes are not affected.
+ */
+import { budgetsMatchingPod, type DisruptionBudgetView } from '../../zone/kubernetes/disruption-budgets.ts';
+import type { NodeDrainSummary } from '../../zone/kubernetes/drain.ts';
+import type { PodView } from '../../zone/kubernetes/pods.ts';
+import { resolveInstanceCount } from '../spec/strategy.ts';
+import type { RecordedService } from '../state/record.ts';
+
+/** Label of a stand-in's StatefulSet and pod. Its value is the name of the pod that it stands in for. */
+export const STAND_IN_LABEL = 'zonewright.dev/stands-in-for';
+
+/** The agents of every release register a pod with this StatefulSet name and number, and no generation uses them. */
+export const standInIdentity = (service: string, instance: number) => ({
+  name: `${service}-g0${instance}`,
+  number: 900_000_000 + instance,
+});
+
+export const isStandIn = ({ labels }: PodView): boolean => STAND_IN_LABEL in labels;
+
+/** `required`: the disruption budget allows no eviction without a stand-in. `optional`: it only keeps up the capacity. */
+export type StandInNeed = 'required' | 'optional';
+
+/**
+ * Returns `undefined` if the instance's budget has room for an eviction, or would have none with a stand-in either.
+ *
+ * @param isUrgent there is no time to move the instances one after another
+ */
+export function standInNeed(
+  pod: PodView,
+  replicas: number,
+  budgets: readonly DisruptionBudgetView[],
+  isUrgent: boolean,
+): StandInNeed | undefined {
+  const [budget, ...others] = budgetsMatchingPod(pod, budgets);
+  if (budget === undefined) return 'optional';
+  if (others.length > 0 || budget.needsAll) return undefined;
+  if (budget.desired >= replicas) return 'required';
+  return replicas === 1 || isUrgent ? 'optional' : undefined;
+}
+
+/** The services whose strategy forbids more instances than they specify. */
+export const servicesWithoutSurge = (recorded: Readonly<Record<string, RecordedService>>): string[] =>
+  Object.entries(recorded).flatMap(([service, { spec }]) =>
+    resolveInstanceCount(spec.strategy?.surge ?? 1, 100) === 0 ? [service] : [],
+  );
+
+/** Corrects a border's summary with the services' strategies, which the border does not know. */
+export function withPlannedStandIns<Summary extends NodeDrainSummary>(
+  summary: Summary,
+  withoutSurge: readonly string[],
+): Summary {
+  const standIns = (summary.standIns ?? []).filter(({ service }) => !withoutSurge.includes(service));
+  const blocked = summary.blocked.filter(({ pod }) => !standIns.some((one) => one.pod === pod));
+  return { ...summary, standIns, blocked };
+}

@@ -1,0 +1,247 @@
+/** Drains under load, with real controllers, scheduler, agents and HAProxy. Each activity attempt starts from nothing. */
+import assert from 'node:assert/strict';
+import { after, afterEach, before, test } from 'node:test';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { drainUndoHandler, serialCordonHandler } from '../../activities/node/drain-handlers.ts';
+import { drainMutations } from '../../activities/node/drain-mutations.ts';
+import { EXCLUDED_AT_ANNOTATION, EXCLUDED_LABEL } from '../../activities/node/load-balancers.ts';
+import { nodeQueries } from '../../activities/node/node-queries.ts';
+import { stopAbandonedStandIns } from '../../activities/service/abandoned-stand-ins.ts';
+import { listStandIns, serves } from '../../activities/service/stand-in-sets.ts';
+import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
+import {
+  handlerRunner,
+  inActivity,
+  retryActivity,
+  SETTINGS,
+  uniqueOwner,
+} from '../activities/run-handler.ts';
+import { until } from '../system/until.ts';
+import { ServiceHarness } from './harness.ts';
+import { HollowService } from './hollow-service.ts';
+import { autoscaler, deployment, read } from './manifest-fixtures.ts';
+
+const { signal } = new AbortController();
+const options = rollOptionsSchema.parse({ soakSeconds: 0 });
+const owner = uniqueOwner('drain');
+let lab, access, api, nodes;
+
+before(async () => {
+  const zone = await HollowZone.make({ podRanges: [16, 17, 18].map((range) => `127.${range}.0.0/16`) });
+  zone.workers.push({ ...zone.workers[0], machine: 'worker-2', instanceId: 'i-0cccccccccccccccc' });
+  lab = await ServiceHarness.open(zone);
+  await zone.run('kube-controller-manager', [
+    `--kubeconfig=${zone.kubeconfig}`,
+    '--leader-elect=false',
+    '--secure-port=0',
+    '--controllers=disruption-controller',
+  ]);
+  ({ access } = zone);
+  api = connectKubernetes(access.kubernetes, signal);
+  nodes = zone.workers.map(({ instanceId }) => `${instanceId}.worker.zone.local`);
+  for (const node of nodes)
+    await patchNode(node, { spec: { providerID: `aws:///a/${planOf(node).instanceId}` } });
+});
+afterEach(async () => {
+  await Promise.all(nodes.map(undo));
+  if (Object.keys(lab.recorded).length > 0) await (await lab.apply({}, options, true)).result();
+});
+after(() => lab.close());
+
+const eventually = (what, check) => until(what, 30, check, 100);
+const planOf = (node) => ({ node, instanceId: node.split('.')[0] });
+const patchNode = (name, body) => api.core.patchNode({ name, body });
+const cordons = () => handlerRunner('node-cordon', serialCordonHandler(access, SETTINGS));
+const pods = async () => (await api.core.listPodForAllNamespaces()).items;
+const usedNodes = async () => (await pods()).map(({ spec }) => spec.nodeName);
+const inSeconds = (seconds) => new Date(Date.now() + seconds * 1_000).toISOString();
+
+/** Also sets the taint, as the node lifecycle controller would. */
+async function cordon(node) {
+  await retryActivity(() => cordons().create({ owner, plan: planOf(node) }));
+  await patchNode(node, {
+    spec: { taints: [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }] },
+  });
+}
+
+async function undo(node) {
+  const input = { owner, plan: planOf(node) };
+  await retryActivity(() => handlerRunner('node-withdrawal', drainUndoHandler(access)).delete(input));
+  await retryActivity(() => cordons().delete(input));
+  await patchNode(node, { spec: { taints: null } });
+}
+
+async function step(node, more = {}) {
+  const { uid } = (await api.core.readNode({ name: node })).metadata;
+  const input = {
+    ...planOf(node),
+    uid,
+    operation: owner.operation,
+    cordonedAt: inSeconds(0),
+    withoutSurge: [],
+    ...more,
+  };
+  return inActivity(() => drainMutations(access)['node.drain'](input));
+}
+
+const drain = (node, more = {}) =>
+  eventually('the drain', async () => {
+    const result = await step(node, more);
+    assert.equal(result.state, 'empty', JSON.stringify(result));
+    return true;
+  });
+
+const settlesAt = (count) =>
+  eventually(`${count} pods`, async () => {
+    const all = await pods();
+    return all.length === count && all.every(serves) && (await listStandIns(api)).length === 0;
+  });
+
+async function deploy(count, more = {}) {
+  const service = new HollowService(lab, 'web', count);
+  await service.deploy('1', more);
+  await eventually('the budget', async () => {
+    const { items } = await api.policy.listPodDisruptionBudgetForAllNamespaces();
+    return (
+      items[0].status.currentHealthy === count &&
+      items[0].status.observedGeneration === items[0].metadata.generation
+    );
+  });
+  return service;
+}
+
+/** Drains nodes at once. Returns the fewest pods that served meanwhile. */
+async function drainAll(some) {
+  await Promise.all(some.map(cordon));
+  const counts = [];
+  const timer = setInterval(() => void pods().then((all) => counts.push(all.filter(serves).length)), 50);
+  await Promise.all(some.map((node) => drain(node))).finally(() => clearInterval(timer));
+  return Math.min(...counts);
+}
+
+for (const [what, count, drained, more] of [
+  ['the only instance', 1, 1, {}],
+  ['an instance with one_per_node', 2, 1, { one_per_node: true }],
+  ['instances of two nodes at once', 5, 2, {}],
+  ['instances of two nodes within one budget', 3, 2, { min_available: 2 }],
+] as const)
+  test(`moves ${what} without a failed request`, async (t) => {
+    const load = (await deploy(count, more)).load(30);
+    t.after(() => load.stop());
+    assert.equal(
+      await drainAll([...new Set(await usedNodes())].slice(0, drained)),
+      more.min_available ?? count,
+    );
+    await settlesAt(count);
+    assert.deepEqual((await load.stop()).errors, {});
+  });
+
+test('moves a service from manifests without changing what its autoscaler scales', async () => {
+  const objects = [deployment('shop', { spec: { replicas: 1 } }), autoscaler('shop', 1)];
+  await (await lab.apply(await read(objects, { texts: lab.bundles }), options)).result();
+  await settlesAt(1);
+  const generation = async () =>
+    (await api.apps.readNamespacedStatefulSet({ namespace: 'shop', name: 'shop-g1' })).metadata.generation;
+  const first = await generation();
+  assert.equal(await drainAll(await usedNodes()), 1);
+  await settlesAt(1);
+  assert.equal(await generation(), first);
+});
+
+test('an undo stops a stand-in, and the border stops an abandoned one', async () => {
+  await deploy(1);
+  const [node] = await usedNodes();
+  const begin = async () => {
+    await cordon(node);
+    await step(node);
+    await eventually('the stand-in', async () => (await pods()).filter(serves).length === 2);
+  };
+  await begin();
+  await step(node);
+  await undo(node);
+  await settlesAt(1);
+  await begin();
+  await stopAbandonedStandIns(access, signal);
+  assert.equal((await pods()).filter(serves).length, 2);
+  await stopAbandonedStandIns(access, signal, Date.now() + 600_000);
+  assert.equal((await pods()).filter(serves).length, 1);
+  await stopAbandonedStandIns(access, signal, Date.now() + 600_000);
+  await settlesAt(1);
+  assert.deepEqual(await usedNodes(), [node]);
+});
+
+test('a service with surge 0 gets no stand-in, and the plan says that it blocks', async () => {
+  await deploy(1, { strategy: { surge: 0, max_unavailable: 1 } });
+  const [[node], withoutSurge] = [await usedNodes(), servicesWithoutSurge(lab.recorded)];
+  const seen = await inActivity(() => nodeQueries(access.kubernetes)['node.look'](planOf(node)));
+  assert.deepEqual(withPlannedStandIns(seen, []).blocked, []);
+  const { blocked } = await step(node, { withoutSurge });
+  assert.match(blocked[0].because, /budget web needs 1/);
+  assert.deepEqual(withPlannedStandIns(seen, withoutSurge).blocked, blocked);
+  await settlesAt(1);
+});
+
+async function deployWithoutRoom(more = {}) {
+  await deploy(1, more);
+  const [node] = await usedNodes();
+  const others = nodes.filter((other) => other !== node);
+  for (const one of [...others, node]) await cordon(one);
+  await eventually('the reason', async () =>
+    (await step(node)).blocked[0].because.includes('0/3 nodes are available'),
+  );
+  return [node, ...others];
+}
+
+test('without room, the instance stays until the user skips budgets', async () => {
+  const [node] = await deployWithoutRoom();
+  await drain(node, { skipBudgets: true });
+});
+
+test('without room, an instance whose budget allows it is evicted', async () => {
+  const [node] = await deployWithoutRoom({ min_available: 0 });
+  await drain(node);
+});
+
+test('without room, the last instance serves until just before AWS terminates its machine', async () => {
+  const [node] = await deployWithoutRoom();
+  await step(node, { skipBudgets: true, terminatesAt: inSeconds(45) });
+  assert.equal((await pods()).filter(serves).length, 1);
+  await drain(node, { skipBudgets: true, terminatesAt: inSeconds(20) });
+});
+
+test('a node that joins before the termination takes over', async () => {
+  const [node, joined] = await deployWithoutRoom();
+  await undo(joined);
+  await drain(node, { terminatesAt: inSeconds(120) });
+  await settlesAt(1);
+});
+
+test('a node leaves load balancers only if there are any, and an undo removes only its own label', async () => {
+  const [node] = nodes;
+  const label = async () => (await api.core.readNode({ name: node })).metadata.labels[EXCLUDED_LABEL];
+  const named = { namespace: 'default', name: 'ingress' };
+  await api.core.createNamespacedService({
+    ...named,
+    body: { metadata: named, spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } },
+  });
+  await cordon(node);
+  assert.deepEqual([(await step(node)).state, await label()], ['empty', undefined]);
+  await api.core.patchNamespacedServiceStatus({
+    ...named,
+    body: { status: { loadBalancer: { ingress: [{ hostname: 'nlb.test' }] } } },
+  });
+  const waiting = await step(node);
+  assert.deepEqual([waiting.state, waiting.blocked, await label()], ['left', [], 'true']);
+  assert.deepEqual(await step(node), waiting);
+  await patchNode(node, { metadata: { annotations: { [EXCLUDED_AT_ANNOTATION]: inSeconds(-61) } } });
+  assert.equal((await step(node)).state, 'empty');
+  await undo(node);
+  assert.equal(await label(), undefined);
+  await patchNode(node, { metadata: { labels: { [EXCLUDED_LABEL]: 'mine' } } });
+  await cordon(node);
+  assert.equal((await step(node)).state, 'empty');
+  await undo(node);
+  assert.equal(await label(), 'mine');
+});
