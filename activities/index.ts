@@ -86,6 +86,7 @@ import type { createZoneMutations, createZoneQueries, ZoneHandlers } from './zon
 import { bundleMutations } from './pki/bundle-mutations.ts';
 import { transitAttachmentHandler, vpcPeeringHandler } from './network/connection-handlers.ts';
 import { issuerKeysHandler } from './pki/issuer-keys-handler.ts';
+import { builderPolicyHandler } from './iam/builder-policy-handler.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -113,6 +114,7 @@ export const createAwsHandlers = (
   'load-balancer': loadBalancerHandler(clients),
   role: roleHandler(clients, settings),
   'instance-profile': instanceProfileHandler(clients),
+  'builder-policy': builderPolicyHandler(clients),
   'network-interface': networkInterfaceHandler(clients),
   'data-volume': dataVolumeHandler(clients),
   instance: savingConsoleOnRollback(instanceHandler(clients), clients, settings),
@@ -254,7 +256,7 @@ export const createAwsQueries = (
   ...backupQueries(clients),
   ...dnsQueries(settings),
   ...driftQueries(clients, handlers, settings),
-  ...imageQueries(clients),
+  ...imageQueries(clients, settings),
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...manifestQueries(clients),

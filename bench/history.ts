@@ -5,6 +5,8 @@ import { connectTemporal } from '../connections/temporal.ts';
 
 export interface OperationFigures {
   readonly workflowId: string;
+  /** In seconds since the epoch. */
+  readonly began: number;
   readonly seconds: number;
   readonly events: number;
   readonly bytes: number;
@@ -33,6 +35,7 @@ export async function readOperationFigures(client: Client, workflowId: string): 
   const began = timeOf(events[0]);
   return {
     workflowId,
+    began,
     seconds: timeOf(events.at(-1)) - began,
     events: events.length,
     bytes: description.historySize ?? 0,

@@ -9,9 +9,11 @@ const USER_DATA = '#cloud-config\nwrite_files: [{ path: /etc/bench, content: ben
 /** What cloud-init prints on the console when it is done. */
 const FINISHED = 'finished at';
 
-export async function measurePlainInstance(state: SandboxState, figures: Measurements): Promise<void> {
+/** @returns the seconds that the boot took */
+export async function measurePlainInstance(state: SandboxState, figures: Measurements): Promise<number> {
   const ec2 = ec2Client(state);
   const target = await createLaunchTarget(ec2, state);
+  const began = performance.now();
   const id = await figures.time('boot', async () => {
     const launched = await runInstance(ec2, target, USER_DATA);
     const { console } = machineDiskPaths(sandboxHome(), launched);
@@ -20,6 +22,8 @@ export async function measurePlainInstance(state: SandboxState, figures: Measure
     );
     return launched;
   });
+  const seconds = (performance.now() - began) / 1000;
   await figures.time('termination', () => terminate(ec2, id));
   ec2.destroy();
+  return seconds;
 }

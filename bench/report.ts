@@ -30,8 +30,7 @@ traffic, which the other two tools do not.
 and replaces its figures on this page. \`--repeat N\` sets the number of repetitions (default: 3), and \`--json\` prints every sample.
 
 Some waits do not depend on the hardware. The sandbox imitates AWS's delays: 15 s until EC2 accepts a new instance profile (once
-per bake and once per zone), 2 s for a NAT gateway and 1.5 s for an image. A bake ends with two sweeps for
-leftover resources, 10 s apart.
+per zone), 2 s for a NAT gateway and 1.5 s for an image.
 `;
 
 export function writeReport(): void {

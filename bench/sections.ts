@@ -132,6 +132,10 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
           operationRow('restore etcd (boot)', 'EtcdRestore', 'boot'),
         ],
       },
+      columnPerGroup(
+        { create: 'CreateZone', join: 'NodeJoin', restore: 'EtcdRestore' },
+        same('ratio to a boot', 'CPU time, whole computer'),
+      ),
       list('', {
         'time to back up etcd': 'EtcdBackupRestore/time',
         'requests during the roll': 'RollingServiceUpdate/requests',
@@ -141,16 +145,17 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   bake: {
     method:
-      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and role, and boots the new image to test it; its time leaves out that test, but its calls include it. Calls are all that the emulator received during the build, except those of machines. In a second build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
+      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and IAM policy, and boots the new image to test it. Its time runs from the start of the command until the image can be used, without that test; its calls include everything. Packer's time is that of the whole command. Calls are all that the emulator received during the build, except those of machines. In one more build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
     tables: [
       columnPerGroup(same('zonewright', 'Packer'), {
         ...same('time', 'S3 calls', 'other AWS calls'),
         'instances left behind after the kill': 'instances left',
         'other resources left behind after the kill': 'other resources left',
       }),
-      list("waits in zonewright's time", {
-        'until EC2 accepts the new instance profile': 'zonewright/instance profile',
-        'two sweeps for leftover resources': 'zonewright/sweeps',
+      list('zonewright', {
+        ...same('ratio to Packer'),
+        'not counted: the boot test': 'zonewright/boot test',
+        'not counted: cleaning up, while the image is already usable': 'zonewright/cleaning up',
       }),
     ],
   },

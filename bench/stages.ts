@@ -26,14 +26,13 @@ const not =
     !one(activity);
 
 const CREATING = type(/\.(create|ready)$/);
-export const SWEEPS: Matches = type(/^sweep$/);
-export const WAIT_FOR_PROFILE: Matches = summary(/^starting the builder/);
+const SWEEPS: Matches = type(/^sweep$/);
 export const BOOT_TEST: Matches = summary(/^(booting the new image|waiting for boot test)/);
 
 export const BAKE_STAGES: Stages = [
   ['network of the builder', both(type(NETWORK), CREATING)],
-  ['role and instance profile', both(type(/^(role|instance-profile)\./), CREATING)],
-  ['builder launched (EC2 sees a new profile after 15 s)', WAIT_FOR_PROFILE],
+  ['rights of the builder', type(/^builder-policy\.create$/)],
+  ['builder launched', summary(/^starting the builder/)],
   ['builder runs until power-off', summary(/^waiting for builder/)],
   ['image', type(/^image\.(create|ready)$/)],
   ['boot test', BOOT_TEST],

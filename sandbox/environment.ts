@@ -4,7 +4,11 @@ import { CreateHostedZoneCommand, Route53Client } from '@aws-sdk/client-route-53
 import { CreateBucketCommand, PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import { SECRETS_KMS_KEY_ALIAS } from '../domain/store/keys.ts';
 import type { SandboxState } from './state.ts';
-import { createIamRolesForTemporalWorkers, iamArnParamsForSandbox } from './worker-roles.ts';
+import {
+  createIamRolesForTemporalWorkers,
+  iamArnParamsForSandbox,
+  createBuilderRole,
+} from './worker-roles.ts';
 
 const VERSIONING = { Status: 'Enabled' } as const;
 
@@ -43,6 +47,7 @@ export async function createSandboxEnvironment(state: SandboxState): Promise<voi
       }),
     );
     await createIamRolesForTemporalWorkers(connection, iamArnParamsForSandbox(state));
+    await createBuilderRole(connection, iamArnParamsForSandbox(state));
   } finally {
     kms.destroy();
     route53.destroy();

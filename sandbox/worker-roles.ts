@@ -1,16 +1,20 @@
-/** Creates the IAM roles of the sandbox's Temporal workers, as docs/start/aws.md describes for a real account. */
+/** Creates the IAM roles of the sandbox's Temporal workers and builders, as docs/start/aws.md describes for a real account. */
 import {
   AttachRolePolicyCommand,
   CreatePolicyCommand,
   CreateRoleCommand,
   IAMClient,
   type IAMClientConfig,
+  AddRoleToInstanceProfileCommand,
+  CreateInstanceProfileCommand,
 } from '@aws-sdk/client-iam';
 import { ec2Principal } from '../domain/aws/partitions.ts';
 import { iamPolicyNamesFor, workerRolesFor, type WorkerRole } from '../domain/aws/worker-roles.ts';
 import { managedPolicies, type PolicyAccountContext } from '../domain/iam/worker-policies.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
+import { builderRoleName } from '../domain/resources/builder-policy.ts';
+import { permissionsBoundaryArn } from '../domain/aws/account-names.ts';
 
 export const iamArnParamsForSandbox = ({
   region,
@@ -53,6 +57,27 @@ export async function createIamRolesForTemporalWorkers(
         if (RoleName) await iam.send(new AttachRolePolicyCommand({ RoleName, PolicyArn: Policy?.Arn }));
       }
     }
+  } finally {
+    iam.destroy();
+  }
+}
+
+/** Creates the role and instance profile that builders share. The workers' policies must exist. */
+export async function createBuilderRole(
+  connection: IAMClientConfig,
+  place: PolicyAccountContext,
+): Promise<void> {
+  const iam = new IAMClient(connection);
+  const [RoleName, Path] = [builderRoleName(place.region), '/zonewright/'];
+  const Statement = [
+    { Effect: 'Allow', Principal: { Service: ec2Principal(place.region) }, Action: 'sts:AssumeRole' },
+  ];
+  const AssumeRolePolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
+  const PermissionsBoundary = permissionsBoundaryArn(place);
+  try {
+    await iam.send(new CreateRoleCommand({ RoleName, Path, AssumeRolePolicyDocument, PermissionsBoundary }));
+    await iam.send(new CreateInstanceProfileCommand({ InstanceProfileName: RoleName, Path }));
+    await iam.send(new AddRoleToInstanceProfileCommand({ InstanceProfileName: RoleName, RoleName }));
   } finally {
     iam.destroy();
   }

@@ -16,7 +16,7 @@ import { withSandbox } from '../home.ts';
 import { createLaunchTarget, ec2Client, until, type LaunchTarget } from '../launch.ts';
 import { Measurements } from '../measurement.ts';
 import { runPacker, startPacker, type PackerBuild } from '../packer.ts';
-import { BOOT_TEST, SWEEPS, WAIT_FOR_PROFILE } from '../stages.ts';
+import { BOOT_TEST } from '../stages.ts';
 
 /** The kinds of resource that a bake is meant to leave. */
 const RESULTS = new Set(['image', 'snapshot', 's3-prefix']);
@@ -44,12 +44,14 @@ export const bake: Bench = {
         const ec2 = ec2Client(state);
         const target = await createLaunchTarget(ec2, state);
         ec2.destroy();
-        for (let round = 1; round <= repeat; round++)
-          for (const tool of [packer(state, target, folder), zonewright(folder, figures)]) {
-            await measureBuild(state, tool, `whole-${round}`, figures);
-            await measureKill(state, tool, `killed-${round}`, figures);
-            say(`${tool.name}: ${round} of ${repeat}`);
-          }
+        const [baseline, own] = [packer(state, target, folder), zonewright(folder, figures)];
+        for (let round = 1; round <= repeat; round++) {
+          const ofPacker = await measureBuild(state, baseline, `whole-${round}`, figures);
+          const ratio = (await measureBuild(state, own, `whole-${round}`, figures)) / ofPacker;
+          figures.add('ratio to Packer', ratio, { unit: 'times', target: 1.3 });
+          say(`${round} of ${repeat}`);
+        }
+        for (const tool of [baseline, own]) await measureKill(state, tool, 'killed', figures);
       });
     } finally {
       rmSync(folder, { recursive: true });
@@ -58,13 +60,20 @@ export const bake: Bench = {
   },
 };
 
-async function measureBuild(state: SandboxState, tool: ImageBuilder, label: string, figures: Measurements) {
+async function measureBuild(
+  state: SandboxState,
+  tool: ImageBuilder,
+  label: string,
+  figures: Measurements,
+): Promise<number> {
   const group = tool.name;
   const before = lastSequence(await callsSince(state, 0));
-  figures.add('time', await tool.build(label), { unit: 's', group });
+  const seconds = await tool.build(label);
+  figures.add('time', seconds, { unit: 's', group });
   const { s3, others } = ownCalls(await callsSince(state, before));
   figures.add('S3 calls', s3, { unit: 'calls', group });
   figures.add('other AWS calls', others, { unit: 'calls', group });
+  return seconds;
 }
 
 async function measureKill(state: SandboxState, tool: ImageBuilder, label: string, figures: Measurements) {
@@ -134,12 +143,17 @@ function zonewright(folder: string, figures: Measurements): ImageBuilder {
   return {
     name,
     async build(label) {
+      const began = Date.now() / 1000;
       const { seconds } = await runCli(bakeCommand(label));
       const operation = await latestOperation('BakeAmi');
+      const tagging = operation.activities.find(({ type }) => type === 'image-verification.create');
+      if (tagging === undefined) throw new Error(`${operation.workflowId} has verified no image`);
+      const untilUsable = operation.began + tagging.to - began;
+      const bootTest = stage(operation, BOOT_TEST) ?? 0;
       const about = { unit: 's', group: name } as const;
-      figures.add('instance profile', stage(operation, WAIT_FOR_PROFILE) ?? 0, about);
-      figures.add('sweeps', stage(operation, SWEEPS) ?? 0, about);
-      return seconds - (stage(operation, BOOT_TEST) ?? 0);
+      figures.add('boot test', bootTest, about);
+      figures.add('cleaning up', seconds - untilUsable, about);
+      return untilUsable - bootTest;
     },
     async buildWithKill(label, moment) {
       const { stdout } = await runCli([...bakeCommand(label), '--detach']);

@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
@@ -35,6 +36,12 @@ const STAGES = {
   EtcdRestore: [],
 } as const;
 
+/** How many boots of a plain instance an operation should take at most. */
+const TARGET_BOOTS: Readonly<Record<string, number>> = { CreateZone: 10, NodeJoin: 3, EtcdRestore: 8 };
+
+const busySeconds = (): number =>
+  cpus().reduce((sum, { times }) => sum + times.user + times.sys + times.nice + times.irq, 0) / 1000;
+
 interface CreatedZone {
   readonly domain: string;
   readonly borders: readonly string[];
@@ -58,8 +65,7 @@ export const operations: Bench = {
 };
 
 async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<void> {
-  const step = measuredStep(state, figures);
-  await measurePlainInstance(state, figures);
+  const step = measuredStep(state, figures, await measurePlainInstance(state, figures));
   await step('BakeAmi', 'image', 'bake', 'builtin:zone', '--kubernetes', SANDBOX_KUBERNETES);
   const zone = await step<CreatedZone>('CreateZone', 'zone', 'create', 'examples/zone.yaml');
   const { machine } = await step<{ machine: string }>('NodeJoin', 'node', 'join', ZONE);
@@ -90,11 +96,16 @@ async function rollUnderLoad(
   figures.add('failed requests', failed, { ...about, target: 0 });
 }
 
-function measuredStep(state: SandboxState, figures: Measurements): Step {
+function measuredStep(state: SandboxState, figures: Measurements, bootSeconds: number): Step {
   return async <Result>(group: keyof typeof STAGES, ...command: string[]) => {
     const before = lastSequence(await callsSince(state, 0));
+    const busyBefore = busySeconds();
     const { seconds, stdout } = await runCli([...command, '--yes', '--json', '--on-failure', 'keep']);
     figures.add('time', seconds, { unit: 's', group });
+    figures.add('CPU time, whole computer', busySeconds() - busyBefore, { unit: 's', group });
+    const target = TARGET_BOOTS[group];
+    if (target !== undefined)
+      figures.add('ratio to a boot', seconds / bootSeconds, { unit: 'times', group, target });
     const calls = await callsSince(state, before);
     const { s3, others } = ownCalls(calls);
     figures.add('S3 calls', s3, { unit: 'calls', group });

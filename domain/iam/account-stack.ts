@@ -1,6 +1,6 @@
 /**
  * The CloudFormation template that prepares an account for its first zone: the zone store, the KMS key for secrets, the
- * environment's hosted zone, and an IAM role and policy for each worker.
+ * environment's hosted zone, an IAM role and policy for each worker, and the builders' role.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
  */
 import { iamName, workerRoleName } from '../aws/account-names.ts';
@@ -9,6 +9,7 @@ import { iamPolicyNamesFor, workerRolesFor } from '../aws/worker-roles.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
 import { storeLifecycleRules } from '../store/lifecycle.ts';
 import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
+import { builderRoleName } from '../resources/builder-policy.ts';
 
 /** The CloudFormation stack's name. */
 export const STACK_NAME = 'zonewright';
@@ -69,7 +70,13 @@ export function accountStackTemplate(spec: AccountSpec): StackTemplate {
         'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED_ARNS_PARAMETER }] }, ''] }],
       },
     },
-    Resources: Object.assign({}, ...retained, policies(spec), roles(spec)) as StackTemplate['Resources'],
+    Resources: Object.assign(
+      {},
+      ...retained,
+      policies(spec),
+      roles(spec),
+      builderRole(spec),
+    ) as StackTemplate['Resources'],
     Outputs: {
       Bucket: { Value: spec.bucket },
       ...(spec.regionalNames && { RegionalNames: { Value: 'true' } }),
@@ -192,3 +199,25 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
       ];
     }),
   );
+
+function builderRole({ region }: AccountSpec): Record<string, StackResource> {
+  const [name, Path] = [builderRoleName(region), '/zonewright/'];
+  const Statement = [
+    { Effect: 'Allow', Principal: { Service: ec2Principal(region) }, Action: 'sts:AssumeRole' },
+  ];
+  return {
+    BuilderRole: {
+      Type: 'AWS::IAM::Role',
+      Properties: {
+        RoleName: name,
+        Path,
+        AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
+        PermissionsBoundary: { Ref: 'ZonePolicy' },
+      },
+    },
+    BuilderProfile: {
+      Type: 'AWS::IAM::InstanceProfile',
+      Properties: { InstanceProfileName: name, Path, Roles: [{ Ref: 'BuilderRole' }] },
+    },
+  };
+}

@@ -8,6 +8,7 @@ import { storeKmsPolicyStatement } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
 import type { BakeInputs } from './bake.ts';
 import { AWS_ROLES_AGENT } from '../machines/aws-roles.ts';
+import { BUILDER_POLICY_STEP } from '../resources/builder-policy.ts';
 
 /** Image tag with the id of the bake (image build) that produced it. Images of every release have this tag. */
 export const BAKE_TAG = 'zonewright:bake';
@@ -286,4 +287,28 @@ function access(
       summary: `creating instance profile ${name}`,
     },
   ];
+}
+
+/** Changes a bake to use an existing instance profile. Its rights stay the same, and only its own machines have them. */
+export function withSharedProfile(plan: BakePlan, profileName: string): BakePlan {
+  const changed = (step: PlannedStep): PlannedStep[] => {
+    if (step.kind === 'instance-profile') return [];
+    if (step.kind === 'instance') return [{ ...step, plan: { ...step.plan, profileName } }];
+    if (step.kind !== 'role') return [step];
+    return [
+      {
+        step: BUILDER_POLICY_STEP,
+        kind: 'builder-policy',
+        name: step.name,
+        plan: { vpcId: output(VPC), statements: step.plan.statements },
+        summary: `adding a policy to role ${profileName}`,
+      },
+    ];
+  };
+  return {
+    ...plan,
+    surroundings: plan.surroundings.flatMap(changed),
+    builder: plan.builder.flatMap(changed),
+    tester: plan.tester.flatMap(changed),
+  };
 }

@@ -52,6 +52,7 @@ import { serviceObjects } from './service-objects.ts';
 import { transitAttachment } from './transit-attachment.ts';
 import { vpcPeering } from './vpc-peering.ts';
 import { issuerKeys } from './issuer-keys.ts';
+import { builderPolicy } from './builder-policy.ts';
 
 /**
  * All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table.
@@ -74,6 +75,7 @@ export const resources = {
   'load-balancer': loadBalancer,
   role,
   'instance-profile': instanceProfile,
+  'builder-policy': builderPolicy,
   'network-interface': networkInterface,
   'data-volume': dataVolume,
   instance,

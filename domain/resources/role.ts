@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { defineResourceKind } from './resource.ts';
 
-const statement = z.strictObject({
+export const policyStatement = z.strictObject({
   Effect: z.enum(['Allow', 'Deny']),
   Action: z.array(z.string()),
   Resource: z.array(z.string()),
@@ -12,7 +12,7 @@ const statement = z.strictObject({
 export const role = defineResourceKind({
   kind: 'role',
   noun: 'IAM role',
-  plan: z.strictObject({ roleName: z.string().max(64), statements: z.array(statement) }),
+  plan: z.strictObject({ roleName: z.string().max(64), statements: z.array(policyStatement) }),
   /** `id` is the role's unique id (AROA…), which is the first part of its instances' `aws:userid`. */
   ref: z.object({ id: z.string(), arn: z.string(), roleName: z.string() }),
   identity: 'name',

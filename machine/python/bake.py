@@ -40,6 +40,8 @@ def upgrade_packages(session):
 
 
 def bake(session, params):
+    if not shutil.which("apt-get"):
+        raise RuntimeError("the source image has no apt-get: expected Debian or a system based on it")
     machine_id = pathlib.Path(ROOT + "/etc/machine-id").read_text().strip()
     archive = ROOT + "/var/tmp/zonewright-recipe.tar.gz"
     session.say("fetching recipe %s" % params["digest"])

@@ -140,6 +140,10 @@ async function resolveInAws(
   ]);
   if ('expected' in sourceImage)
     throw new InvalidInput(file, [{ path: 'source.image', value: source, expected: sourceImage.expected }]);
+  if (sourceImage.withoutApt !== undefined) {
+    const expected = `an image with apt, such as Debian: ${sourceImage.id} is ${sourceImage.withoutApt}`;
+    throw new InvalidInput(file, [{ path: 'source.image', value: source, expected }]);
+  }
   return { accountId, sourceImage, availabilityZone };
 }
 

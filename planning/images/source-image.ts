@@ -25,6 +25,8 @@ export interface SourceImage {
   /** The account that owns the image. */
   readonly owner: string;
   readonly architecture: string;
+  /** The operating system, if EC2's description shows that it has no apt. */
+  readonly withoutApt?: string;
   readonly rootDevice?: string | undefined;
   /** Names of the zonewright agents (daemons) installed in the image, if zonewright baked it. */
   readonly agents?: readonly string[];
@@ -136,7 +138,20 @@ const sourceImage = (image: Image): SourceImage => ({
   tags: Object.fromEntries((image.Tags ?? []).map(({ Key = '', Value = '' }) => [Key, Value])),
   kubernetes: image.Tags?.find(({ Key }) => Key === KUBERNETES_TAG)?.Value,
   ...agentsIn(image),
+  ...systemWithoutApt(image),
 });
+
+/** A name counts only for Amazon's own images. The builder checks the others before it installs anything. */
+export function systemWithoutApt({
+  PlatformDetails = '',
+  ImageOwnerAlias,
+  Name = '',
+}: Image): Pick<SourceImage, 'withoutApt'> {
+  if (/^(Windows|Red Hat|SUSE)/.test(PlatformDetails)) return { withoutApt: PlatformDetails };
+  if (ImageOwnerAlias !== 'amazon') return {};
+  if (Name.startsWith('bottlerocket-')) return { withoutApt: 'Bottlerocket' };
+  return /^(amzn2?|al20\d\d|amazon-eks)-/.test(Name) ? { withoutApt: 'Amazon Linux' } : {};
+}
 
 function agentsIn({ Tags = [] }: Image): Pick<SourceImage, 'agents'> {
   const tag = Tags.find(({ Key }) => Key === AGENTS_TAG);

@@ -22,7 +22,11 @@ import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { permissionsBoundaryArn, workerRoleName } from '../../domain/aws/account-names.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { CLOUD_ROLES, controllerPolicyStatements, clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
-import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import {
+  createIamRolesForTemporalWorkers,
+  workerRoleArns,
+  createBuilderRole,
+} from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
 import {
   ACCOUNT,
@@ -41,6 +45,8 @@ import {
   uniqueOwner,
   type HandlerRunner,
 } from './run-handler.ts';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { builderPolicyHandler, findBuilderProfile } from '../../activities/iam/builder-policy-handler.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';
@@ -103,6 +109,42 @@ test("creates and deletes a zone with only the permissions of the workers' polic
     kept.filter(({ kind }) => kind !== 'kms-key' && kind !== 'delegation-set'),
     empty,
   );
+});
+
+test("builders share a role, but only a bake's own machines have its rights, and only during the bake", async () => {
+  const owner = uniqueOwner('access/policy');
+  const { signal } = new AbortController();
+  const profileFor = (bake, permissionsBoundary = permissionsBoundaryArn(place)) =>
+    findBuilderProfile(workers.aws.iam, { permissionsBoundary }, bake, signal);
+  assert.equal(await profileFor(owner), undefined);
+  await createBuilderRole({ region: REGION, endpoint: cloud.front.url, credentials: ADMIN }, place);
+  const profile = await profileFor(owner);
+  assert.equal(profile, `zonewright-builder-${REGION}`);
+  assert.equal(await profileFor(owner, 'arn:aws:iam::123456789012:policy/other'), undefined);
+  assert.equal(await profileFor({ ...owner, operation: 'not a policy name' }), undefined);
+
+  const writeFrom = (vpcId) => {
+    const credentials = instanceCredentials(cloud.front, profile, vpcId);
+    const { s3 } = createAwsClients({ ...cloud.aws, credentials, requestTimeoutMs: 60_000 });
+    const command = new PutObjectCommand({ Bucket: place.bucket, Key: 'bakes/a/log', Body: 'text' });
+    return s3.send(command).finally(() => s3.destroy());
+  };
+  const handler = builderPolicyHandler(workers.aws);
+  const policies = handlerRunner('builder-policy', handler);
+  const statements = [
+    { Effect: 'Allow', Action: ['s3:PutObject'], Resource: [`arn:aws:s3:::${place.bucket}/bakes/a/*`] },
+  ];
+  const input = { owner, plan: { vpcId: 'vpc-1', statements } };
+  const ref = await policies.create(input);
+  assert.deepEqual(await policies.create(input), ref);
+  await writeFrom('vpc-1');
+  assert.equal(await errorCodeOf(writeFrom('vpc-2')), 'AccessDenied');
+  assert.deepEqual(await handler.leftovers({ environment: owner.environment }, { signal }), [
+    { id: ref.id, ref, step: owner.step, operation: owner.operation },
+  ]);
+  assert.deepEqual(await handler.leftovers({ operation: 'other' }, { signal }), []);
+  await deleteUntilGone(policies.delete, input);
+  assert.equal(await errorCodeOf(writeFrom('vpc-1')), 'AccessDenied');
 });
 
 /** `test/decisions/create-zone.test.ts` covers the operation's question and the `retry` answer. */

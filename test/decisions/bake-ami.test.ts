@@ -31,6 +31,15 @@ const phases = [
 decisionTable({ type: 'BakeAmi', world: new World(), input: { content, availabilityZone: 'us-east-1a' } }, [
   { when: 'the builder and the boot test succeed', then: 'done', left: IMAGE },
   {
+    when: 'the account has a role for builders, and refuses new ones',
+    answers: {
+      'bake.profile': 'zonewright-builder-us-east-1',
+      'role.create': fails('CloudRefused', 'denied'),
+    },
+    then: 'done',
+    left: IMAGE,
+  },
+  {
     when: 'the image already exists',
     answers: { 'image.find': { id: 'ami-1', name: 'zone' } },
     then: 'done',

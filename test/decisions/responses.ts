@@ -45,6 +45,7 @@ export const defaultResponses: Responses = {
   'part.amend': ({ ref }) => ref,
 
   'image.find': nothing,
+  'bake.profile': nothing,
   'bake.result': () => ({ ok: true, seconds: 60 }),
 
   'machines.watch': () => ({ active: true, machines: 1, off: [] }),

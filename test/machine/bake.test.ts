@@ -104,7 +104,11 @@ async function upload(folder: string): Promise<PackedRecipe> {
 }
 
 /** Runs the program in the user data, as its systemd unit would. */
-async function runUserData(userData: string, root: string): Promise<readonly string[]> {
+async function runUserData(
+  userData: string,
+  root: string,
+  PATH = `${join(home, 'bin')}:${process.env['PATH']}`,
+): Promise<readonly string[]> {
   const { write_files: files } = parse(userData) as { write_files: { path: string; content: string }[] };
   const [program = '', parameters = ''] = ['.py', '.json'].map((ending) => {
     const path = join(root, `program${ending}`);
@@ -116,7 +120,7 @@ async function runUserData(userData: string, root: string): Promise<readonly str
   const child = spawn('sh', ['-c', 'umask 077; exec python3 "$@"', 'sh', program, parameters], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
-      PATH: `${join(home, 'bin')}:${process.env['PATH']}`,
+      PATH,
       CALLS: calls,
       ZONEWRIGHT_BAKE_ROOT: root,
       ZONEWRIGHT_POWER_OFF: 'systemctl poweroff',
@@ -133,6 +137,17 @@ const bake = (bakeId: string, { digest, archiveSha256 }: PackedRecipe): string =
   bakeUserData({ bakeId, region: REGION, bucket: BUCKET, digest, archiveSha256 });
 const bakeResult = async (id: string) =>
   bakeResultSchema.parse(JSON.parse(await store.get(bakeResultKey(id, INSTANCE))));
+
+test('a source without apt fails before anything is installed', async () => {
+  const root = makeRoot();
+  const python = spawnSync('python3', ['-c', 'import sys; print(sys.executable)'], { encoding: 'utf8' });
+  const bin = mkdtempSync(join(home, 'without-apt-'));
+  const programs = { sh: '/bin/sh', python3: python.stdout.trim(), systemctl: join(home, 'bin/systemctl') };
+  for (const [name, path] of Object.entries(programs)) symlinkSync(path, join(bin, name));
+  assert.deepEqual(await runUserData(bake('no-apt', await pack('true')), root, bin), ['systemctl poweroff']);
+  assert.match((await bakeResult('no-apt')).error, /the source image has no apt-get: expected Debian/);
+  assert.equal(existsSync(join(root, 'opt/web/run')), false);
+});
 
 test('a bake installs the recipe, cleans the machine and powers it off', async () => {
   const root = makeRoot();

@@ -255,9 +255,14 @@ export const clientSettings = (
 ) => ({ region: REGION, endpoint: front.url, credentials, maxAttempts: 1 });
 
 /** Returns a role's credentials as an EC2 instance would get them from its instance profile. */
-export function instanceCredentials({ front }: TestAwsProxy, roleName: string) {
+export function instanceCredentials({ front }: TestAwsProxy, roleName: string, vpcId?: string) {
   const role = { name: roleName, id: 'AROAOFANINSTANCE' };
-  const { accessKeyId, secretAccessKey, token } = front.world.identities.openSession(role, 'i-1', 3_600);
+  const { accessKeyId, secretAccessKey, token } = front.world.identities.openSession(
+    role,
+    'i-1',
+    3_600,
+    vpcId,
+  );
   return { accessKeyId, secretAccessKey, sessionToken: token };
 }
 

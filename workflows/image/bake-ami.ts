@@ -2,16 +2,23 @@
  * BakeAmi: builds a machine image from a source image and a recipe. The workflow id derives from that content, and an
  * image that is already verified is returned at once.
  *
- * 1. Create the builder's network and role. Temporary: always deleted at the end.
+ * 1. Create the builder's network and IAM rights. Temporary: always deleted at the end.
  * 2. Launch a builder, and wait until it has installed the recipe and powered off. Temporary.
  * 3. Create the image. Undo: deregister it.
  * 4. Boot a test instance from the image, and wait for its result. Temporary.
  * 5. Tag the image as verified.
  */
+import { patched } from '@temporalio/workflow';
 import { bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { bakeId, type BakeResult } from '../../domain/image/bake.ts';
-import { BUILDER_STEP, IMAGE_STEP, BOOT_TEST_STEP, type BakePlan } from '../../domain/image/plan.ts';
+import {
+  BUILDER_STEP,
+  IMAGE_STEP,
+  BOOT_TEST_STEP,
+  type BakePlan,
+  withSharedProfile,
+} from '../../domain/image/plan.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -28,7 +35,7 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     const id = bakeId(input.content);
     const found = await operation.read['image.find']({ digest: id }, 'looking for a verified image');
     if (found) return { imageId: found.id, bakeId: id, adopted: true };
-    const plan = await makePlan(operation, 'BakeAmi', input);
+    const plan = await planWithProfile(operation, input);
     const surroundings = await applyPlan(operation, plan.surroundings, { temporary: true });
     const built = await build(operation, input, plan, surroundings);
     const refsWithImage = await applyPlan(operation, plan.image, { refs: built });
@@ -36,6 +43,14 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     await applyPlan(operation, plan.verification, { refs: refsWithImage });
     return { imageId: requireOutput(refsWithImage, IMAGE_STEP), bakeId: id, adopted: false };
   });
+
+async function planWithProfile(operation: Operation, input: InputOf<'BakeAmi'>): Promise<BakePlan> {
+  const plan = await makePlan(operation, 'BakeAmi', input);
+  if (!patched('builders-share-a-profile')) return plan;
+  const owner = { environment: input.environment, operation: operation.id };
+  const profile = await operation.read['bake.profile'](owner, "looking for the builders' instance profile");
+  return profile ? withSharedProfile(plan, profile) : plan;
+}
 
 /** Launches a builder instance and waits until it reports success and powers off. A retry launches a new instance. */
 const build = (

@@ -222,6 +222,7 @@ async function createAndWait(
           create,
         );
   undo.unanswered = false;
+  if (undo.temporary) undo.answeredAt = Date.now();
   undo.input = { ...input, known: ref } as HandlerInput;
   await waitUntilResourceReady(operation, kind, input, ref);
   return ref;

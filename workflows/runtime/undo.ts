@@ -37,6 +37,8 @@ export interface UndoEntry {
   readonly zone: string | undefined;
   /** True until the create activity has returned. Until then, the resource might still appear after it was looked for. */
   unanswered?: boolean;
+  /** When the create activity of a temporary resource returned, in epoch milliseconds. */
+  answeredAt?: number;
 }
 
 /** The undo stack as it is saved for the next run. */
@@ -252,9 +254,18 @@ export interface SweepOptions {
   readonly of?: readonly string[] | undefined;
 }
 
+/** How long ago the last request to create one of these resources can have been sent. 0 if that is unknown. */
+const msSinceLastCreate = (undos: readonly UndoEntry[]): number =>
+  undos.length === 0
+    ? 0
+    : Date.now() -
+      Math.max(
+        ...undos.map(({ answeredAt, unanswered }) => (unanswered ? undefined : answeredAt) ?? Date.now()),
+      );
+
 /**
  * Searches for resources that should have been deleted, and returns those that remain. Two searches in a row must find
- * nothing, far enough apart for in-flight AWS requests to finish. Resources that appear late are undone first.
+ * nothing, the second after all in-flight AWS requests have finished. Resources that appear late are undone first.
  */
 export async function sweepForLeftoverResources(
   scope: SweepScope,
@@ -275,7 +286,11 @@ export async function sweepForLeftoverResources(
           undos.filter(({ input }) => steps.has(input.owner.step)),
           operation,
         );
-        if (clean < 2) await sleep(found.againAfterMs, { summary: 'waiting for in-flight AWS requests' });
+        if (clean < 2)
+          await sleep(
+            clean === 0 ? found.againAfterMs : Math.max(1, found.againAfterMs - msSinceLastCreate(undos)),
+            { summary: 'waiting for in-flight AWS requests' },
+          );
       }
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;

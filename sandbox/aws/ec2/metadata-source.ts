@@ -40,7 +40,12 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
     const left = (known?.credentials.expiration.getTime() ?? 0) - Date.now();
     if (known?.roleId === profile.roleId && left > RENEWED_BEFORE_MS) return known.credentials;
     const role = { name: profile.roleName, id: profile.roleId };
-    const credentials = this.#world.identities.openSession(role, instanceId, SESSION_SECONDS);
+    const credentials = this.#world.identities.openSession(
+      role,
+      instanceId,
+      SESSION_SECONDS,
+      xmlText(instance, 'vpcId'),
+    );
     this.#sessions.set(instanceId, { roleId: profile.roleId, credentials });
     return credentials;
   }

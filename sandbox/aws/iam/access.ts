@@ -117,8 +117,9 @@ export class Authorizer {
 }
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html */
-const callerContext = ({ userId }: Role, arn: string, accountId: string): ConditionKeys => ({
+const callerContext = ({ userId, vpcId }: Role, arn: string, accountId: string): ConditionKeys => ({
   'aws:userid': userId,
+  ...(vpcId !== undefined && { 'aws:Ec2InstanceSourceVpc': vpcId }),
   'aws:PrincipalArn': arn,
   'aws:PrincipalAccount': accountId,
   'aws:PrincipalType': 'AssumedRole',

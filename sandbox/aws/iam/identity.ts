@@ -37,7 +37,12 @@ export class Identities {
   }
 
   /** Issues temporary role credentials, for the metadata service and AssumeRole. */
-  openSession(role: { name: string; id: string }, sessionName: string, seconds: number): SessionCredentials {
+  openSession(
+    role: { name: string; id: string },
+    sessionName: string,
+    seconds: number,
+    vpcId?: string,
+  ): SessionCredentials {
     const credentials = {
       accessKeyId: `ASIA${base32(16)}`,
       secretAccessKey: randomBytes(30).toString('base64'),
@@ -50,6 +55,7 @@ export class Identities {
       userId: `${role.id}:${sessionName}`,
       roleName: role.name,
       sessionName,
+      ...(vpcId !== undefined && { vpcId }),
     };
     const { secretAccessKey: secret, token, expiration } = credentials;
     this.#keys.set(credentials.accessKeyId, { secret, identity, token, expiration });

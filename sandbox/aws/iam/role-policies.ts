@@ -60,7 +60,7 @@ async function readManagedPolicy(emulator: Emulator, PolicyArn: string): Promise
 export const parsePolicy = (text = '{"Statement":[]}'): PolicyDocument =>
   JSON.parse(text.startsWith('%') ? decodeURIComponent(text) : text) as PolicyDocument;
 
-function namesOf(fields: XmlObject, name: string): readonly string[] {
+export function namesOf(fields: XmlObject, name: string): readonly string[] {
   const list = fields[name];
   return isXmlObject(list) ? ((list['member'] as readonly string[] | undefined) ?? []) : [];
 }

@@ -12,6 +12,8 @@ export type CallerIdentity =
       readonly userId: string;
       readonly roleName: string;
       readonly sessionName: string;
+      /** The VPC of the instance that the credentials were delivered to. */
+      readonly vpcId?: string;
     };
 
 export interface AwsCall {

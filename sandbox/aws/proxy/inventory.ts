@@ -7,6 +7,8 @@ import { activeHealthChecks } from '../route53/health-checks.ts';
 import type { S3Server } from '../s3/server.ts';
 import type { SimulatedAccount } from './world.ts';
 import { xmlItems, xmlChild, parseXml, xmlText, type XmlObject } from './xml.ts';
+import { builderRoleName } from '../../../domain/resources/builder-policy.ts';
+import { namesOf } from '../iam/role-policies.ts';
 
 export interface InventoryItem {
   /** The EC2 resource type as in ARNs (`vpc`, `natgateway`), or a name such as `role`, `hosted-zone` or `s3-prefix`. */
@@ -95,7 +97,12 @@ const tagsOf = (tags: readonly XmlObject[]): Record<string, string> =>
 async function listIam(world: SimulatedAccount): Promise<InventoryItem[]> {
   const roles = xmlItems(await world.emulator.query('iam', 'ListRoles'), 'Roles');
   const profiles = xmlItems(await world.emulator.query('iam', 'ListInstanceProfiles'), 'InstanceProfiles');
+  const builder = builderRoleName(world.region);
+  const ofBakes = roles.some((role) => xmlText(role, 'RoleName') === builder)
+    ? namesOf(await world.emulator.query('iam', 'ListRolePolicies', { RoleName: builder }), 'PolicyNames')
+    : [];
   return [
+    ...ofBakes.map((id) => ({ kind: 'builder-policy', id, tags: {} })),
     ...(await Promise.all(
       roles.map(async (role) => {
         const RoleName = xmlText(role, 'RoleName') ?? '';
