@@ -111,25 +111,21 @@ export function testUpgradeInPlace(release: OldRelease): void {
     backup = result.backup;
   });
 
-  test('both CLIs compute the same plans, so the old CLI keeps working', async () => {
-    for (const command of [
-      ['node', 'join', ZONE],
-      ['node', 'remove', ZONE, 'worker-0'],
-      ['node', 'replace', ZONE, 'worker-0'],
-      ['etcd', 'restore', ZONE, backup],
-      ['zone', 'destroy', ZONE],
-    ]) {
-      const [old, current] = await Promise.all(
-        [oldCli, newCli].map((cli) => cli.json<{ hash: string }>(...command, '--plan')),
-      );
-      assert.match(old?.hash ?? '', /^[\da-f]{64}$/, command.join(' '));
-      assert.equal(current?.hash, old?.hash, command.join(' '));
-    }
+  test('the new workers run the plans that the old CLI has approved', async () => {
+    await oldCli.good('node', 'join', ZONE, '--yes');
+    await oldCli.good('node', 'replace', ZONE, 'worker-2', '--yes');
+    await oldCli.good('node', 'remove', ZONE, 'worker-3', '--yes');
+    await assertWorkers('worker-0', 'worker-1');
+    const [old, current] = await Promise.all(
+      [oldCli, newCli].map((cli) => cli.json<{ hash: string }>('zone', 'destroy', ZONE, '--plan')),
+    );
+    assert.match(old.hash, /^[\da-f]{64}$/);
+    assert.equal(current.hash, old.hash);
   });
 
   test('a restore brings back the state of that backup on a new director', async (t) => {
     await kubectl(border, 'create', 'configmap', 'after-backup');
-    await withoutLoss(t, () => newCli.good('etcd', 'restore', ZONE, backup, '--yes'));
+    await withoutLoss(t, () => oldCli.good('etcd', 'restore', ZONE, backup, '--yes'));
     assert.match(await configMaps(), /before-backup/);
     assert.doesNotMatch(await configMaps(), /after-backup/);
     const directors = [...(await machinesOf(ZONE)).keys()].filter((name) => name.startsWith('director'));
