@@ -107,6 +107,10 @@ export const createZoneActivities = (
   };
   return {
     ...all,
+    'apiserver.ready': withFastPolling(all['apiserver.ready']),
+    'components.ready': withFastPolling(all['components.ready']),
+    'node.create': withFastPolling(all['node.create']),
+    'node-admission.create': withFastPolling(all['node-admission.create']),
     'node.ready': withFastPolling(all['node.ready']),
     'pod.answers': withFastPolling(all['pod.answers']),
   };

@@ -9,6 +9,9 @@ import { ETCD_HEALTH_CHECK_KEY } from './member-mutations.ts';
 const MARK_KEY = '/zonewright/restore';
 /** Prefix under which API servers register their addresses, each with a lease of a few seconds. */
 const API_SERVER_LEASES = '/registry/masterleases/';
+const LEADER_LEASES = ['kube-controller-manager', 'kube-scheduler'].map(
+  (name) => `/registry/leases/kube-system/${name}`,
+);
 /** Deadline for defragmentation, which rewrites all live data. It must fit into one activity attempt. */
 const DEFRAGMENT_MS = 50_000;
 
@@ -19,6 +22,8 @@ export interface RestoreCheck {
   readonly mark?: string;
   /** Addresses of the current API servers. */
   readonly servers: readonly string[];
+  /** The only director that uses the restored etcd. */
+  readonly instanceId?: string;
 }
 
 export interface RestoreMarker {
@@ -56,37 +61,50 @@ export const restoreMutations = (access: EtcdAccess) => ({
 
   /**
    * Verifies a restore: the nonce written before the backup is present, and the marker written after it is absent.
-   * Also clears alarms inherited from the backup, and deletes the leases of API servers that no longer exist.
+   * Also clears alarms inherited from the backup, and deletes the leases of API servers and leaders that no longer exist.
    */
-  'etcd.restored': asActivity('verify the restored etcd', ({ nonce, mark, servers }: RestoreCheck) =>
-    withEtcdVoters(access, async (client) => {
-      await clearAlarms(client);
-      const [written, marked] = await Promise.all([
-        client.get(nonce?.key ?? MARK_KEY).exec(),
-        client.get(MARK_KEY).string(),
-      ]);
-      const [kv] = written.kvs;
-      if (nonce && (kv?.value.toString() !== nonce.value || kv.mod_revision !== nonce.revision))
-        throw new ZonewrightError(
-          'GateFailed',
-          `The running etcd does not contain the backup's data: "${nonce.key}" is missing or differs`,
+  'etcd.restored': asActivity(
+    'verify the restored etcd',
+    ({ nonce, mark, servers, instanceId }: RestoreCheck) =>
+      withEtcdVoters(access, async (client) => {
+        await clearAlarms(client);
+        const [written, marked] = await Promise.all([
+          client.get(nonce?.key ?? MARK_KEY).exec(),
+          client.get(MARK_KEY).string(),
+        ]);
+        const [kv] = written.kvs;
+        if (nonce && (kv?.value.toString() !== nonce.value || kv.mod_revision !== nonce.revision))
+          throw new ZonewrightError(
+            'GateFailed',
+            `The running etcd does not contain the backup's data: "${nonce.key}" is missing or differs`,
+          );
+        if (mark !== undefined && marked === mark)
+          throw new ZonewrightError(
+            'GateFailed',
+            'The running etcd still contains data that was written after the backup',
+          );
+        const stale = (await client.getAll().prefix(API_SERVER_LEASES).keys()).filter(
+          (key) => !servers.includes(key.slice(API_SERVER_LEASES.length)),
         );
-      if (mark !== undefined && marked === mark)
-        throw new ZonewrightError(
-          'GateFailed',
-          'The running etcd still contains data that was written after the backup',
-        );
-      const stale = (await client.getAll().prefix(API_SERVER_LEASES).keys()).filter(
-        (key) => !servers.includes(key.slice(API_SERVER_LEASES.length)),
-      );
-      for (const key of stale) await client.delete().key(key);
-      return {
-        revision: written.header.revision,
-        stale: stale.map((key) => key.slice(API_SERVER_LEASES.length)),
-      };
-    }),
+        for (const key of stale) await client.delete().key(key);
+        if (instanceId !== undefined) await deleteFormerLeaders(client, instanceId);
+        return {
+          revision: written.header.revision,
+          stale: stale.map((key) => key.slice(API_SERVER_LEASES.length)),
+        };
+      }),
   ),
 });
+
+/** Otherwise the new controller manager and scheduler wait 15 s for the leases in the backup to expire. */
+async function deleteFormerLeaders(client: Etcd3, instanceId: string): Promise<void> {
+  for (const key of LEADER_LEASES) {
+    const lease = await client.get(key).buffer();
+    // A holder's identity starts with its instance id.
+    if (lease === null || lease.includes(instanceId)) continue;
+    await client.if(key, 'Value', '==', lease).then(client.delete().key(key)).commit();
+  }
+}
 
 /**
  * Clears the alarms that a snapshot inherits from its cluster. Old revisions still take up space: until they are

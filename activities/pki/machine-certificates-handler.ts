@@ -25,6 +25,9 @@ import {
 import { deliverSecretsKey } from './machine-secrets-key.ts';
 import { verifyMachineIdentity } from './verify-machine.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
+import { retryWithinAttempt } from '../runtime/polling.ts';
+import { NotYet } from '../../domain/errors.ts';
+import { MINUTE } from '../../domain/durations.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 type Ref = RefOf<'machine-certificates'>;
@@ -58,7 +61,13 @@ export const machineCertificatesHandler = (
   },
 
   async create(plan, { owner, tags, signal }) {
-    const requests = await readInitialCsrs(clients, plan, { pollMs, signal });
+    // A new attempt would also look for the certificates again.
+    const requests = await retryWithinAttempt(() => readInitialCsrs(clients, plan, { pollMs, signal }), {
+      isWaitedFor: (error) => error instanceof NotYet,
+      pauseMs: pollMs,
+      attemptMs: Math.min(10 * pollMs, 5_000),
+      youngMs: 2 * MINUTE,
+    });
     // Sign only for the holder of the zone lock, and only after verifying the machine's identity.
     await assertMayMutate('a signature', `${plan.authorities}/`);
     const manifest = await verifyMachineIdentity(clients, plan, owner, signal);

@@ -31,7 +31,7 @@ export async function retryWithinAttempt<R>(run: () => Promise<R>, options: Retr
 
 const FAST_POLLING: RetryOptions = {
   isWaitedFor: (error) => error instanceof ApplicationFailure && error.type === 'NotYet',
-  pauseMs: 100,
+  pauseMs: 200,
   attemptMs: 3_000,
   youngMs: 30_000,
 };

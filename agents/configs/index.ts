@@ -92,10 +92,19 @@ function workerFiles(input: ConfigFilesInput): readonly MachineFile[] {
     kubeProxyConfig(config, facts, read(`${PROFILE}/kube-proxy.yaml`)),
     ...cniFiles(config),
     egressRules(config, facts),
-    containerdConfig(kubelet.cgroupDriver, read(`${PROFILE}/containerd.toml`)),
+    containerdFile(input),
     kubeconfig('/etc/kubernetes/kubelet.kubeconfig', api, profile(input, 'kubelet-client')),
     kubeconfig('/etc/kubernetes/kube-proxy.kubeconfig', api, profile(input, 'kube-proxy')),
   ];
+}
+
+export function containerdFile({
+  config,
+  facts,
+  read,
+}: Pick<ConfigFilesInput, 'config' | 'facts' | 'read'>): MachineFile {
+  const { cgroupDriver } = kubeletConfig(config, facts, read(`${PROFILE}/kubelet.yaml`));
+  return containerdConfig(cgroupDriver, read(`${PROFILE}/containerd.toml`));
 }
 
 function profile({ profiles }: ConfigFilesInput, id: string): CertificateProfile {

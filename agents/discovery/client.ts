@@ -1,5 +1,6 @@
 import { Etcd3 } from 'etcd3';
 import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Connection settings for the discovery etcd. The client certificate identifies the etcd user. */
 export interface DiscoveryAccess {
@@ -11,6 +12,7 @@ export interface DiscoveryAccess {
 }
 
 const PROBE_MS = 3_000;
+const RETRY_MS = 400;
 const CALL_MS = 5_000;
 const MAX_RESPONSE_BYTES = 256 * 2 ** 20;
 
@@ -24,15 +26,27 @@ const MAX_RESPONSE_BYTES = 256 * 2 ** 20;
 export async function connectToDiscoveryEtcd(access: DiscoveryAccess, key: string): Promise<Etcd3> {
   const clients = access.endpoints.map((endpoint) => connect(access, endpoint));
   let chosen: Etcd3 | undefined;
+  const deadline = Date.now() + PROBE_MS;
+  let silent = clients.length;
+  const read = (client: Etcd3): Promise<Etcd3> =>
+    client
+      .get(key)
+      .options({ deadline })
+      .exec()
+      .then(() => client);
+  // An unused address stays silent until the deadline. Meanwhile a member that refused may have become ready.
+  const retry = async (client: Etcd3, error: unknown): Promise<Etcd3> => {
+    if (silent > 0) await sleep(RETRY_MS);
+    if (silent === 0 || chosen || Date.now() + RETRY_MS > deadline) throw error;
+    return read(client).catch(() => retry(client, error));
+  };
   try {
     chosen = await Promise.any(
-      clients.map(async (client) => {
-        await client
-          .get(key)
-          .options({ deadline: Date.now() + PROBE_MS })
-          .exec();
-        return client;
-      }),
+      clients.map((client) =>
+        read(client)
+          .finally(() => (silent -= 1))
+          .catch((error: unknown) => retry(client, error)),
+      ),
     );
     return chosen;
   } catch (error) {

@@ -28,15 +28,14 @@ export async function ensureKeysAndListCertsToRequest(
   domain: string,
   profiles: readonly CertificateProfile[],
 ): Promise<readonly MissingCertificate[]> {
-  const missing: MissingCertificate[] = [];
-  for (const profile of profiles) {
-    if (!isStillNeeded(files, profile)) continue;
-    const keyPem = await ensureKey(files, profile.path, profile.owner);
+  const needed = profiles.filter((profile) => isStillNeeded(files, profile));
+  const keys = await Promise.all(
+    needed.map(async (profile) => ({ profile, keyPem: await ensureKey(files, profile.path, profile.owner) })),
+  );
+  return keys.filter(({ profile, keyPem }) => {
     const authority = files.read(authorityProfile(profile.authority, domain).path);
-    if (!isCertificateUsable(files.read(`${profile.path}.crt`), keyPem, authority))
-      missing.push({ profile, keyPem });
-  }
-  return missing;
+    return !isCertificateUsable(files.read(`${profile.path}.crt`), keyPem, authority);
+  });
 }
 
 export async function uploadSigningRequests(

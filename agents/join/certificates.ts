@@ -51,6 +51,8 @@ export function installServiceAccountKey(
   files.write({ path: `${path}.key`, text: key, mode: 0o600, owner });
 }
 
+/** The response usually comes within these first polls. */
+const QUICK_POLLS = 12;
 /** Resend the signing requests after this many polls without a response. */
 const POLLS_BEFORE_RESEND = 60;
 
@@ -74,7 +76,7 @@ export async function requestCertificates(
         store,
         missing.filter(({ profile }) => pending.includes(profile.id)),
       );
-    await sleep(pollMs);
+    await sleep(polls <= QUICK_POLLS ? pollMs / 4 : pollMs);
   }
 }
 

@@ -16,7 +16,7 @@ import { certificateProfiles, type CertificateProfile } from '../../domain/machi
 import { enabledAgents } from '../../domain/machines/agent.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
-import { renderConfigFiles } from '../configs/index.ts';
+import { renderConfigFiles, containerdFile } from '../configs/index.ts';
 import { ensureKeysAndListCertsToRequest, writeRenewalMetrics } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { MachineMetadata } from '../host/metadata.ts';
@@ -40,7 +40,7 @@ import {
   switchToEncryptedWrites,
 } from './secrets-encryption.ts';
 import {
-  UNITS_STARTED_BEFORE_CERTIFICATES,
+  CONTAINER_RUNTIME_UNITS,
   probeHealthEndpoint,
   healthCheckUrlsOf,
   unitsToRestartOnRenewal,
@@ -61,12 +61,11 @@ export interface JoinedMachine {
 export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine> {
   const { files, report } = machine;
   const config = parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? 'null');
-  const early = UNITS_STARTED_BEFORE_CERTIFICATES[config.role];
-  if (early) await machine.systemd.start(early);
   await report.enter('metadata');
   const facts = await machine.readFacts(config);
   const store = await machine.openStore(config);
   await report.openTo(store, softwareOf(config, files.read(ROTATION_STEP_PATH)));
+  if (config.role === 'worker') await startContainerRuntime(machine, config, facts);
   await report.enter('hostname');
   setHostname(files, config, facts);
   await assertApiServerTakesIssuer(machine, config);
@@ -97,6 +96,16 @@ export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine
   await machine.systemd.joinAgain(Math.max(0, nextCertificateRenewalAt(files, profiles) - Date.now()));
   if (encryption) await switchToEncryptedWrites(machine, store, encryption);
   return { config, store, profiles };
+}
+
+/** containerd starts with its final configuration, so that it need not restart with the other units. */
+function startContainerRuntime(
+  { files, systemd }: JoinDependencies,
+  config: MachineConfig,
+  facts: MachineMetadata,
+): Promise<void> {
+  const hasChanged = files.write(containerdFile({ config, facts, read: (path) => files.read(path) }));
+  return systemd[hasChanged ? 'restart' : 'start'](CONTAINER_RUNTIME_UNITS);
 }
 
 function softwareOf(config: MachineConfig, rotationStep: string | undefined): MachineSoftware {
@@ -166,7 +175,8 @@ async function startUnits(
   const units = systemdUnitsOf(config);
   if (units.length === 0) return;
   await systemd.enable(units);
-  if (hasConfigChanged || renewed === 'authorities') return systemd.restart(units);
+  if (hasConfigChanged || renewed === 'authorities')
+    return systemd.restart(units.filter((unit) => !CONTAINER_RUNTIME_UNITS.includes(unit)));
   await systemd.start(units);
   const needRestart = unitsToRestartOnRenewal(config);
   if (renewed === 'certificates' && needRestart.length > 0) await systemd.restart(needRestart);

@@ -8,6 +8,8 @@ import type { MachineStore } from '../host/store.ts';
 const LOG_PATH = '/var/lib/zonewright/join.log';
 /** Each report uploads the whole log, so it has to stay small. */
 const MAX_LOG_LINES = 200;
+/** Phases that are uploaded with the next report, which follows within moments. */
+const BRIEF_PHASES: readonly JoinPhase[] = ['hostname', 'keys', 'requests', 'certificates', 'units'];
 
 /**
  * Reports the join's progress to the journal and the console, and to the zone store once connected. Users without a
@@ -45,7 +47,7 @@ export class JoinReport {
     this.#detail = undefined;
     this.#history.push({ phase, at: new Date().toISOString() });
     this.#log(phase);
-    await this.#send();
+    if (!BRIEF_PHASES.includes(phase)) await this.#send();
   }
 
   /** Reports what the current join phase is waiting for, or why it failed. Repeated text is skipped. */

@@ -38,7 +38,8 @@ export async function restoreEtcd(
   let fetched = await store.fetch(store.keys.snapshot, snapshot);
   while (fetched === undefined) {
     await report.detail('waiting for the etcd snapshot to be copied to this machine');
-    await sleep(pollMs);
+    // The zone has no API server while this director waits.
+    await sleep(pollMs / 4);
     fetched = await store.fetch(store.keys.snapshot, snapshot);
   }
   const { sha256, metadata } = fetched;

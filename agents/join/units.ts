@@ -4,13 +4,10 @@ import { AGENTS } from '../../domain/agents.ts';
 import { type Agents, enabledAgents, unitName } from '../../domain/machines/agent.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import type { MachineRole } from '../../domain/pki/facts.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 
-/** Slow units that need no certificate. They start while the join waits for its certificates. */
-export const UNITS_STARTED_BEFORE_CERTIFICATES: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
-  worker: ['zonewright-images.service'],
-};
+/** A worker node's units that need no certificate. They are slow, and start while the join waits for its certificates. */
+export const CONTAINER_RUNTIME_UNITS: readonly string[] = ['containerd.service', 'zonewright-images.service'];
 
 /** A machine's units in start order: the agents marked `first`, then the servers, then the other agents. */
 export function systemdUnitsOf(

@@ -64,6 +64,18 @@ test('deletes the leases of API servers that no longer exist', async () => {
   assert.deepEqual(await etcd.client.getAll().prefix(SERVERS).keys(), [`${SERVERS}10.0.0.2`]);
 });
 
+test("deletes a former leader's lease, and keeps those of the new director and of other controllers", async () => {
+  const prefix = '/registry/leases/kube-system/';
+  const holders = { 'kube-scheduler': 'i-01d', 'kube-controller-manager': 'i-0e3', other: 'i-01d' };
+  for (const [name, id] of Object.entries(holders))
+    await etcd.client.put(prefix + name).value(`k8s\0${id}.director`);
+  await inActivity(() => mutations()['etcd.restored']({ servers: [], instanceId: 'i-0e3' }));
+  assert.deepEqual(await etcd.client.getAll().prefix(prefix).keys(), [
+    `${prefix}kube-controller-manager`,
+    `${prefix}other`,
+  ]);
+});
+
 test('makes a restored etcd writable even if it was full when it was backed up', async () => {
   const quota = '--quota-backend-bytes=4194304';
   const full = await startEtcd(quota);

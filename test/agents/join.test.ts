@@ -247,9 +247,10 @@ test('a worker node imports its images while it waits for its certificates', asy
   writeFileSync(root.files.at('/etc/zonewright/machine.json'), JSON.stringify(worker));
   const start = (units: readonly string[]) => Promise.reject(new Error(`started first: ${String(units)}`));
   await assert.rejects(
-    joinZone({ ...machine(), systemd: { ...systemd, start } }),
-    /^Error: started first: zonewright-images\.service$/,
+    joinZone({ ...machine(), systemd: { ...systemd, restart: start } }),
+    /^Error: started first: containerd\.service,zonewright-images\.service$/,
   );
+  assert.match(root.files.read('/etc/containerd/config.toml'), /sandbox_image/);
 });
 
 test('an invalid configuration is rejected with its file path', async () => {

@@ -35,6 +35,7 @@ export async function verifyRestoredZone(
   const restored = {
     ...(snapshot.nonce === undefined ? {} : { nonce: snapshot.nonce }),
     servers: [machine.privateIp],
+    instanceId,
     ...(mark === undefined ? {} : { mark }),
   };
   const found = await operation.waitFor['etcd.restored'](restored, {
