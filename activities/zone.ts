@@ -44,6 +44,8 @@ import { healthQueries } from './zone/health-queries.ts';
 import { kubernetesObjectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from './node/control-plane-queries.ts';
 import { nodeQueries } from './node/node-queries.ts';
+import { taintMutations } from './node/taint-mutations.ts';
+import { workloadQueries } from './node/workload-queries.ts';
 import { objectRestoreMutations } from './objects/restore-mutations.ts';
 import { objectRestoreQueries } from './objects/restore-queries.ts';
 import { userObjectQueries } from './objects/user-object-queries.ts';
@@ -141,6 +143,7 @@ export const createZoneMutations = ({
   ...secretMutations(kubernetes, etcd),
   ...serviceMutations({ kubernetes, discovery }),
   ...serviceObjectsMutations({ kubernetes, readDelivered }),
+  ...taintMutations(kubernetes),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });
 
@@ -168,6 +171,7 @@ export function createZoneQueries({
     ...nodeQueries(kubernetes),
     ...removedApiQueries(kubernetes),
     ...userObjectQueries(kubernetes),
+    ...workloadQueries(kubernetes),
     ...serviceAnswerQueries(),
     ...serviceQueries({ kubernetes, discovery, gateSecret }),
   };

@@ -40,6 +40,7 @@ import { planUpgrade } from './upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
 import { planRotation } from './rotate-keys.ts';
 import { planEtcdMaintenance } from './zone/operations/maintain-etcd.ts';
+import { waveSections } from './zone/operations/replacement-waves.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -146,7 +147,7 @@ export const planners = {
     const plan = planForApproval(request, () => planUpdate(manifest, request, userData.node));
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
-    return { ...plan, outline: summarizeUpdatePlan(plan) };
+    return { ...plan, ...waveSections(plan.moves, plan.waves), outline: summarizeUpdatePlan(plan) };
   },
 
   MigrateZone: async (

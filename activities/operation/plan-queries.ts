@@ -10,14 +10,22 @@ export interface PlanPageRef {
   readonly page: number;
 }
 
-export const planQueries = (store: PlanStore) => ({
+/** Remembers the section that was read last, because a stored plan never changes and can have megabytes. */
+function sectionReader(store: PlanStore) {
+  let last = { key: '', json: '' };
+  return async ({ operation, part }: PlanPageRef): Promise<string> => {
+    const key = JSON.stringify([operation, part]);
+    if (last.key === key) return last.json;
+    const text = await readPlanOrThrow(store, operation, Context.current().cancellationSignal);
+    last = { key, json: planJsonAtPath(text, part) };
+    return last.json;
+  };
+}
+
+export const planQueries = (store: PlanStore, readSection = sectionReader(store)) => ({
   /** Returns one page of a section of the operation's stored plan. */
-  'plan.page': asActivity(
-    'read the plan',
-    async ({ operation, part, page }: PlanPageRef): Promise<TextPage> => {
-      const text = await readPlanOrThrow(store, operation, Context.current().cancellationSignal);
-      return textPageAt(planJsonAtPath(text, part), page);
-    },
+  'plan.page': asActivity('read the plan', async (ref: PlanPageRef): Promise<TextPage> =>
+    textPageAt(await readSection(ref), ref.page),
   ),
   /** Returns one page of a text that the operation stored with `page.write`. */
   'page.read': asActivity('read stored operation data', (name: TextPageId): Promise<string> =>

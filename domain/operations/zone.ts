@@ -65,12 +65,17 @@ export const zoneOperations = {
       securityUpdates: short.flag(
         "Like `image`, but bake it again with the distribution's security updates.",
       ),
+      healthTimeout: short.duration(
+        'Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`).',
+      ),
     }),
 
     input: zoneOperationInput.extend({
       spec: existingZoneSpecSchema,
       imageId: z.string().min(1),
       ...settingsRequestSchema.shape,
+      /** How long workloads get to be healthy again after a wave. Default: 10 minutes. */
+      healthTimeoutMs: z.number().int().min(1_000).optional(),
       drainDeadlineMs,
     }),
   },

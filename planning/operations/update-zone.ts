@@ -3,13 +3,12 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
-import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { requireDocument } from '../input/short-input.ts';
+import { requireDocument, durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
@@ -44,6 +43,7 @@ import {
 } from '../updates/kubernetes-upgrade.ts';
 import { findMissingAutomation } from '../../domain/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
+import { assertQuotaForUpdate } from '../updates/surge-quotas.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -52,6 +52,7 @@ export async function prepare(
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'UpdateZone'>> {
   const zoneFile = requireDocument(input, 'spec', what);
+  const healthTimeoutMs = durationMs(input, 'healthTimeout', what);
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
@@ -75,7 +76,12 @@ export async function prepare(
   );
   const { spec } = settings;
   const { missing, warnings } = await findMissingAutomation(sources.temporal, manifest);
-  const wanted = { ...settings.request, spec, ...(missing.length > 0 && { missing }) };
+  const wanted = {
+    ...settings.request,
+    spec,
+    ...(missing.length > 0 && { missing }),
+    ...(healthTimeoutMs !== undefined && { healthTimeoutMs }),
+  };
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
     const found =
@@ -108,7 +114,9 @@ export async function prepare(
     );
     const consequences = {
       costs: costsBeforeAndAfterUpdate(update, manifest, prices),
-      quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
+      quotas: await assertQuotaForUpdate(update, file, (added) =>
+        assertQuotaForJoins(aws, sources, manifest, added),
+      ),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
       removedApis: await findRemovedApiUses(sources, aws, manifest, update),
       ...(update.moves.some(({ remove }) => remove?.role === 'worker') && {
@@ -160,16 +168,6 @@ function assertImageIsFromRecipe({ image }: ZoneSpec, file: string): void {
   const expected =
     'a "recipe", which --security-updates bakes again; or run "zonewright image bake RECIPE --security-updates" and put the new image\'s id here';
   throw new InvalidInput(file, [{ path: 'image', value: image, expected }]);
-}
-
-/**
- * Returns the joins that need additional quota: the machines that the update adds or, if there are none, the one extra
- * worker node that runs during a replacement.
- */
-function addedBy({ moves }: UpdatePlan): JoinPlan[] {
-  const more = moves.flatMap(({ join, remove }) => (join && !remove ? [join] : []));
-  const surge = moves.flatMap(({ join }) => (join?.machine.role === 'worker' ? [join] : [])).slice(0, 1);
-  return (more.length > 0 ? more : surge).slice(moves.filter(({ join }) => !join).length);
 }
 
 /** Services on worker nodes that will be removed. A service without a recorded placement may be on any node. */

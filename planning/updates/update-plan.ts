@@ -68,6 +68,7 @@ export function updatePlanText(
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
+    ...waveLines(plan),
     ...kubernetesUpgradeLines(plan, manifest, removedApis),
     ...(plan.encryption === undefined ? [] : ENCRYPTION_LINES),
     ...(quotas.length === 0 ? [] : [`quota usage with the new machines: ${formatQuotaUsage(quotas)}`]),
@@ -76,6 +77,15 @@ export function updatePlanText(
       ? ['cannot be undone: removed and replaced machines are terminated']
       : []),
   ].join('\n');
+}
+
+function waveLines({ waves }: UpdatePlan): string[] {
+  const largest = Math.max(...waves.map(({ from, to }) => to - from));
+  return largest > 1
+    ? [
+        `worker nodes are replaced in ${waves.length} waves of up to ${largest}; one node of each pool goes first`,
+      ]
+    : [];
 }
 
 function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {

@@ -76,6 +76,19 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
     assert.equal(await ready(), 10);
   });
 
+  test('refuses a surge beyond the route quota, and replaces all workers in waves within it', async (t) => {
+    await awsProxy().quotas({ routes: 18 });
+    t.after(() => awsProxy().quotas({ routes: UNLIMITED_QUOTA }));
+    const file = zone.file({
+      'workers.0.count': 10,
+      'workers.0.maxSurge': 9,
+      'workers.0.rootVolume': { sizeGib: 41 },
+    });
+    assert.match((await run('zone', 'update', file, '--yes')).stderr, /maxSurge.*quota of routes/s);
+    await zone.update({ 'workers.0.maxSurge': 5 });
+    assert.equal(await ready(), 10);
+  });
+
   test('needs about as many AWS calls for joins, a removal and drift as a zone of twenty', async () => {
     const small = await costs(20);
     await grow(WORKERS - 10);

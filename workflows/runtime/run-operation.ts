@@ -26,17 +26,20 @@ import { approveBeforeLocking, approveInputIfSecondPersonNeeded, showStartersPla
 import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { readHandWrittenInput } from './hand-written-input.ts';
-import { Operation } from './operation.ts';
+import { Operation, type RollbackOutcome } from './operation.ts';
 import { restoreStateAfterContinueAsNew } from './continue-as-new.ts';
 
 /**
  * Runs an operation: validates its input, installs the queries and controls, takes the zone lock and runs `body`. After a
  * failure or an abort it runs the registered undos and sweeps for leftovers. It always writes the operation's record.
+ *
+ * @param afterFailure like `operation.afterFailure`, but also if a continued run is aborted before it reaches `body`
  */
 export async function runOperation<S extends InputSchema, R>(
   row: OperationDefinition<S>,
   raw: unknown,
   body: (operation: Operation, input: z.output<S>) => Promise<R>,
+  afterFailure?: (operation: Operation, input: z.output<S>, end: RollbackOutcome) => Promise<void>,
 ): Promise<R> {
   const handWritten = readHandWrittenInput(raw, (full) => parseInput(row, full));
   // A hand-written input is incomplete until `handWritten.plan` has returned.
@@ -45,6 +48,7 @@ export async function runOperation<S extends InputSchema, R>(
   const root = new CancellationScope();
   const operation: Operation = new Operation(row, input, status, () => admission.fence);
   const admission = createZoneLockClient(operation, () => root.cancel());
+  if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
     // At a commit point, `passCommitPoint` applies the abort once that is safe.

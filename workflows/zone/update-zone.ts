@@ -6,6 +6,8 @@
  *    If the Kubernetes version changes, replace the first director next: see `manifest/upgrade-kubernetes.ts`.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
+ *    Worker nodes are replaced in waves (`node/replace-wave.ts`), after the outdated ones are tainted. Undo: untaint them.
+ *    After each wave, the workloads that were healthy must be healthy again.
  * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `manifest/update-settings.ts`.
  *
@@ -16,7 +18,7 @@ import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets
 import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
-import type { Operation } from '../runtime/operation.ts';
+import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -36,6 +38,14 @@ import { finishEncryptingSecrets, startEncryptingSecrets } from '../manifest/enc
 import { setWayBackAfterUpgrade, upgradeFirstDirector } from '../manifest/upgrade-kubernetes.ts';
 import { applyBackupsChange } from '../manifest/backup-settings.ts';
 import { updateOutsideAccess } from '../manifest/outside-access.ts';
+import type { WorkloadBaseline } from '../../activities/node/workload-queries.ts';
+import {
+  readWorkloadBaseline,
+  taintOutdatedNodes,
+  untaintNodes,
+  waitForWorkloads,
+} from '../node/protect-workloads.ts';
+import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -51,40 +61,106 @@ interface Checkpoint {
   readonly done: number;
   /** Number of nodes relabelled so far. Present only until the in-place changes are finished. */
   readonly labelled?: number;
+  /** True if the outdated worker nodes may be tainted. */
+  readonly isTainted?: boolean;
+  /** Present in the middle of a wave. */
+  readonly wave?: WaveProgress & { readonly baseline: WorkloadBaseline };
 }
 
+/** Set once this run has tainted or untainted nodes. Each workflow has its own copy of this module. */
+let taintedInThisRun: boolean | undefined;
+
+const carriedBy = ({ carriedState }: Operation) => carriedState as Checkpoint | undefined;
+const isTainted = (operation: Operation): boolean =>
+  taintedInThisRun ?? carriedBy(operation)?.isTainted ?? false;
+
+const checkpoint = (operation: Operation, state: Checkpoint, events?: number): Promise<void> =>
+  continueAsNewIfHistoryIsLong(
+    operation,
+    { ...state, ...(isTainted(operation) && { isTainted: true }) },
+    events,
+  );
+
 export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
-  runOperation(operations.UpdateZone, raw, async (operation, input) => {
-    const { outline, done, labelled } =
-      (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
-    if (outline.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, outline.kubernetes);
-    if (outline.changesOutside && labelled !== undefined && operation.carriedState === undefined)
-      await continueAsNewIfHistoryIsLong(operation, { outline, done, labelled } satisfies Checkpoint);
-    if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
-    const { moves } = outline;
-    for (let at = done; at < moves.length;) {
-      const waveSize = waveAt(outline, at);
-      if (at > done || waveSize > 1) {
-        collapseFinishedSteps(operation, `${at} of ${moves.length} machines match the zone file`);
-        await continueAsNewIfHistoryIsLong(
-          operation,
-          { outline, done: at } satisfies Checkpoint,
-          waveSize > 1 ? MAX_HISTORY_EVENTS_BEFORE_JOIN : undefined,
-        );
-      }
-      await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
-      at += waveSize;
+  runOperation(operations.UpdateZone, raw, update, cleanUp);
+
+async function update(operation: Operation, input: Input): Promise<UpdateZoneResult> {
+  const { outline, done, labelled, wave } = carriedBy(operation) ?? (await begin(operation, input));
+  if (outline.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, outline.kubernetes);
+  if (outline.changesOutside && labelled !== undefined && operation.carriedState === undefined)
+    await checkpoint(operation, { outline, done, labelled });
+  if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
+  const { moves } = outline;
+  let at = wave ? await replaceWorkerNodes(operation, input, { outline, done, wave }) : done;
+  while (at < moves.length) {
+    const added = addedAt(outline, at);
+    if (at > done || added > 1) {
+      collapseFinishedSteps(operation, `${at} of ${moves.length} machines match the zone file`);
+      await checkpoint(
+        operation,
+        { outline, done: at },
+        added > 1 ? MAX_HISTORY_EVENTS_BEFORE_JOIN : undefined,
+      );
     }
-    if (outline.encryption !== undefined || outline.changesSettings)
-      await continueAsNewIfHistoryIsLong(operation, { outline, done: moves.length } satisfies Checkpoint);
-    if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
-    if (outline.changesSettings) await finishSettingsUpdate(operation, input);
-    return {
-      zone: input.zone,
-      joined: moves.flatMap(({ join = [] }) => join),
-      removed: moves.flatMap(({ remove = [] }) => remove),
-    };
-  });
+    if (isInWave(outline, at)) at = await replaceWorkerNodes(operation, input, { outline, done: at });
+    else {
+      await (added > 1
+        ? addWorkerNodes(operation, input, outline, at, added)
+        : runMove(operation, input, at));
+      at += added;
+    }
+  }
+  // Every tainted node is gone.
+  taintedInThisRun = false;
+  if (outline.encryption !== undefined || outline.changesSettings)
+    await checkpoint(operation, { outline, done: moves.length });
+  if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
+  if (outline.changesSettings) await finishSettingsUpdate(operation, input);
+  return {
+    zone: input.zone,
+    joined: moves.flatMap(({ join = [] }) => join),
+    removed: moves.flatMap(({ remove = [] }) => remove),
+  };
+}
+
+async function cleanUp(operation: Operation, input: Input, end: RollbackOutcome): Promise<void> {
+  const wave = carriedBy(operation)?.wave;
+  if (wave) await forgetUndoneMachines(operation, input, wave, end);
+  if (isTainted(operation)) await untaintNodes(operation, input.zone);
+}
+
+const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
+  waves.some(({ from, to }) => from <= at && at < to);
+
+/** Runs the wave that starts after `done` machine changes, checks the workloads, and returns the new `done`. */
+async function replaceWorkerNodes(
+  operation: Operation,
+  input: Input,
+  { outline, done, wave }: Checkpoint,
+): Promise<number> {
+  const { waves = [], moves, hash } = outline;
+  const baseline = wave?.baseline ?? (await readWorkloadBaseline(operation, input.zone));
+  if (baseline && !isTainted(operation)) {
+    taintedInThisRun = true;
+    await taintOutdatedNodes(
+      operation,
+      input.zone,
+      moves.slice(done).flatMap(({ remove = [] }) => remove),
+    );
+  }
+  const index = waves.findIndex(({ from }) => from === done);
+  // A border that cannot check workloads gets one node at a time.
+  const size = baseline && waves[index] ? waves[index].to - done : 1;
+  if (baseline && size > 1)
+    await replaceWave(operation, input, { index, size, hash }, wave, (progress, events) =>
+      checkpoint(operation, { outline, done, wave: { ...progress, baseline } }, events),
+    );
+  else await runMove(operation, input, done);
+  // A node that keeps its data volume joins last, and must stay if the check fails.
+  if (!operation.undos.isFullyCommitted) operation.commit(`${moves[done]?.join} has joined`);
+  if (baseline) await waitForWorkloads(operation, input, baseline);
+  return done + size;
+}
 
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const outline = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
@@ -125,8 +201,7 @@ async function changeInPlace(
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
-    if (at > labelled && isHistoryLong())
-      await continueAsNewIfHistoryIsLong(operation, { outline, done, labelled: at } satisfies Checkpoint);
+    if (at > labelled && isHistoryLong()) await checkpoint(operation, { outline, done, labelled: at });
     await relabelNode(operation, manifest, await readPlanItem(operation, 'UpdateZone', 'labels', at));
   }
   if (tags !== undefined)
@@ -158,11 +233,11 @@ async function changeInPlace(
   }
 }
 
-/** Returns how many machine changes, starting at index `at`, run concurrently. Only added workers are batched. */
-const waveAt = ({ adds }: ZoneUpdatePlanSummary, at: number): number =>
+/** Returns how many added worker nodes join together from index `at`, or 1 for any other machine change. */
+const addedAt = ({ adds }: ZoneUpdatePlanSummary, at: number): number =>
   adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WORKER_NODE_BATCH_SIZE, adds.to - at) : 1;
 
-async function runWave(
+async function addWorkerNodes(
   operation: Operation,
   input: Input,
   { hash }: ZoneUpdatePlanSummary,

@@ -121,6 +121,11 @@ export function addZoneCommands(program: CliCommand): void {
         "also connect the borders to the context's zone proxy (default: keep the current address and CA)",
       )
       .option('--reapply <name...>', 'apply these entries of "resources" even if they seem unchanged')
+      .option(
+        '--health-timeout <duration>',
+        'stop if workloads are not healthy this long after a wave of worker nodes (default: 10m)',
+        asText(parseDuration),
+      )
       .description("update a zone's machines, settings and resources to match its zone file")
       .example('zone update zone.yaml --plan', 'Preview the changes')
       .example('zone update zone.yaml --image', 'Apply the changes and move to a new image')

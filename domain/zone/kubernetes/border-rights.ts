@@ -45,6 +45,11 @@ export const BORDER_RULES: readonly BorderRule[] = [
   { group: 'batch', resource: 'jobs', verbs: ['get'] },
   { group: 'apiextensions.k8s.io', resource: 'customresourcedefinitions', verbs: ['get'] },
   { group: 'apiregistration.k8s.io', resource: 'apiservices', verbs: ['get'] },
+  // Checking workloads during an update, which does without these if the roles are older.
+  { group: 'apps', resource: 'daemonsets', verbs: ['list'] },
+  { group: 'apps', resource: 'deployments', verbs: ['list'] },
+  { group: 'apps', resource: 'replicasets', verbs: ['list'] },
+  { group: 'apps', resource: 'statefulsets', verbs: ['list'] },
   // Running services and test pods.
   { namespace: SERVICES, group: '', resource: 'pods', verbs: ['get', 'watch', 'create', 'patch'] },
   { namespace: SERVICES, group: '', resource: 'events', verbs: ['list'] },

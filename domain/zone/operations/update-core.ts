@@ -30,6 +30,8 @@ export interface PlannedMachineChange {
   readonly remove?: RemovePlan;
   /** Set if the joining machine takes over the name and IP address of the removed one. */
   readonly inSlot?: SameAddressReplacementPlan['inSlot'];
+  /** The pool of a worker node that joins before the one that it replaces leaves. */
+  readonly pool?: number;
 }
 
 /** The replacement of a machine by one with the same name and IP address. */

@@ -57,6 +57,7 @@ import {
   type KubernetesUpgradePlan,
 } from './upgrade-kubernetes.ts';
 import { planOutsideAccessUpdate, type OutsideAccessUpdate } from './outside-access.ts';
+import { planReplacementWaves, type ReplacementWave } from './replacement-waves.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -120,7 +121,7 @@ function surge(
   const both = Math.min(leaving.length, lacking.length);
   const pairs: readonly Pair[] = [
     ...lacking.slice(both).map((pool) => ({ pool })),
-    ...pairUp(next, leaving.slice(0, both), lacking.slice(0, both)),
+    ...inWaveOrder(next.spec, pairUp(next, leaving.slice(0, both), lacking.slice(0, both))),
     ...leaving.slice(both).map((old) => ({ old })),
   ];
   let free = unusedWorkerNodeNames(next.spec, workerNodeNames(next));
@@ -137,7 +138,11 @@ function surge(
     const labels =
       old !== undefined && hasPoolLabels(next, old, pool) ? nodeLabelsInManifest(old, next.made) : undefined;
     const then = machine === undefined ? next : withoutMachine(next, machine);
-    return { ...remove, join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf) };
+    return {
+      ...remove,
+      ...(old !== undefined && { pool }),
+      join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf),
+    };
   });
 }
 
@@ -158,6 +163,12 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
     return { old, pool };
   });
 }
+
+/** A wave has nodes of one pool. Without `maxSurge` the order stays the one that released clients hash. */
+const inWaveOrder = ({ workers }: ZoneSpec, pairs: readonly Pair[]): readonly Pair[] =>
+  workers.some(({ maxSurge = 1 }) => maxSurge > 1)
+    ? pairs.toSorted((a, b) => (a.pool ?? 0) - (b.pool ?? 0))
+    : pairs;
 
 /** Returns the manifest without the entries of one machine, so that its name can be reused. */
 const withoutMachine = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
@@ -248,6 +259,8 @@ export interface UpdatePlan {
   /** Set if the update changes `monitoring`, `https` or another setting of `update-settings.ts`, or finishes doing so. */
   readonly settings?: SettingsPlan | undefined;
   readonly moves: readonly PlannedMachineChange[];
+  /** The entries of `moves` that replace worker nodes. */
+  readonly waves: readonly ReplacementWave[];
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
   /** The zone's `kubernetes.encryptSecrets` after the update, which the zone file may leave out. */
@@ -279,6 +292,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly backsUp?: boolean;
   /** The index range in `moves` of the entries that only add a worker node. `to` is exclusive. */
   readonly adds?: { readonly from: number; readonly to: number };
+  /** Absent in plans of earlier releases, which neither taint nodes nor check workloads. */
+  readonly waves?: readonly ReplacementWave[];
   /** For each machine change, the names of the machine that joins and the machine that is removed. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
@@ -343,6 +358,7 @@ export function planUpdate(
     domain,
     ...inPlace,
     moves,
+    waves: planReplacementWaves(zone, spec, moves),
     watch,
     backups,
     encryptSecrets,
@@ -380,6 +396,7 @@ export const summarizeUpdatePlan = ({
   tags,
   settings,
   moves,
+  waves,
   watch,
   encryptSecrets,
   encryption,
@@ -394,6 +411,7 @@ export const summarizeUpdatePlan = ({
   encryptSecrets,
   encryption,
   kubernetes,
+  waves,
   rules: rules.length,
   labels: labels.length,
   changesSettings: settings && true,

@@ -75,6 +75,7 @@ const CHANGES: readonly Change[] = [
       ...names(
         'manifests.check manifests.checkPods manifests.settle service.retire service.shift service.watch',
       ),
+      ...names('nodes.outdated workloads.healthy workloads.look'),
     ],
   },
 ];

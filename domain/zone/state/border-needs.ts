@@ -33,6 +33,8 @@ const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 const ENCRYPTING_SECRETS = ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'];
 /** Called only in a zone that rotates or has rotated a key, which older borders cannot do. */
 const ROTATING = ['pki.published', 'pki.reissueTokens', 'pki.resetClientCas', 'pki.restartPods'];
+/** Without these, an update replaces one worker node at a time. */
+const GUARDING_WAVES = ['nodes.outdated', 'workloads.healthy', 'workloads.look'];
 const ROLLING = [
   ...activityNamesForResourceKinds('service-placement service-growth'),
   'service.gate',
@@ -76,7 +78,13 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     fenced: true,
     activities: [...REMOVING, ...activityNamesForResourceKinds('node-labels'), 'node.labels'],
     // `resources.*` are called only after the borders have an image that serves them.
-    optional: [...ENCRYPTING_SECRETS, 'resources.apply', 'resources.ready', 'router.reconnect'],
+    optional: [
+      ...ENCRYPTING_SECRETS,
+      ...GUARDING_WAVES,
+      'resources.apply',
+      'resources.ready',
+      'router.reconnect',
+    ],
   },
   // An upgrade lists the old zone's volumes, and checks its health before a rollback. Other calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made', ...CHECKING_HEALTH, 'service.instances'] },

@@ -1,0 +1,37 @@
+import { InvalidInput } from '../../domain/errors.ts';
+import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import type { UpdatePlan } from '../../domain/zone/operations/update.ts';
+import type { QuotaUsage } from '../account/quotas.ts';
+
+/**
+ * Checks the account's quotas for the machines that an update adds, and for the largest wave of each pool beside them.
+ *
+ * @param assertQuota throws `InvalidInput` unless the quotas have room for these machines
+ */
+export async function assertQuotaForUpdate(
+  { moves, waves }: UpdatePlan,
+  file: string,
+  assertQuota: (joins: readonly JoinPlan[]) => Promise<QuotaUsage[]>,
+): Promise<QuotaUsage[]> {
+  const added = moves.flatMap(({ join, remove }) => (join && !remove ? [join] : []));
+  const first = moves.flatMap(({ join }) => (join?.machine.role === 'worker' ? [join] : [])).slice(0, 1);
+  let usage = await assertQuota(
+    (added.length > 0 ? added : first).slice(moves.filter(({ join }) => !join).length),
+  );
+  const bySize = waves
+    .map(({ from, to }) => moves.slice(from, to))
+    .filter(({ length }) => length > 1)
+    .toSorted((a, b) => a.length - b.length);
+  for (const [pool, wave] of new Map(bySize.map((one) => [one[0]?.pool, one]))) {
+    try {
+      usage = await assertQuota([...added, ...wave.flatMap(({ join = [] }) => join)]);
+    } catch (error) {
+      if (!(error instanceof InvalidInput)) throw error;
+      throw new InvalidInput(
+        `${file}, whose "workers[${pool}].maxSurge" adds ${wave.length} machines at a time`,
+        error.issues,
+      );
+    }
+  }
+  return usage;
+}

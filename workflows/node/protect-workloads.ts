@@ -1,0 +1,73 @@
+/** Protects the cluster's workloads while an update replaces worker nodes: taints the old nodes, and checks health. */
+import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
+import type { WorkloadBaseline } from '../../activities/node/workload-queries.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
+import type { InputOf } from '../../domain/operations.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+
+/** Notes which workloads are healthy. Returns `undefined` if the zone's border is too old for that. */
+export async function readWorkloadBaseline(
+  operation: Operation,
+  zone: string,
+): Promise<WorkloadBaseline | undefined> {
+  const summary = 'noting which workloads are healthy';
+  const retry = { ...SHORT_ACTIVITY_OPTIONS.retry, nonRetryableErrorTypes: [UNREGISTERED_ACTIVITY] };
+  await operation.waitIfPaused();
+  const baseline = await operation.askOnFailure(summary, async () => {
+    try {
+      return await scheduleReadOnlyActivity['workloads.look'](
+        {},
+        { ...SHORT_ACTIVITY_OPTIONS, retry, summary },
+        zone,
+      );
+    } catch (error) {
+      if (isUnregistered(error)) return undefined;
+      throw error;
+    }
+  });
+  const unchecked = baseline?.unhealthyText ?? 'all, because a border is older than 0.4.0';
+  if (unchecked !== '')
+    operation.status.step('unchecked workloads', {
+      state: 'done',
+      summary: `workloads that are not checked: ${unchecked}`,
+    });
+  return baseline;
+}
+
+const isUnregistered = (error: unknown): boolean =>
+  error instanceof ActivityFailure &&
+  error.cause instanceof ApplicationFailure &&
+  error.cause.type === UNREGISTERED_ACTIVITY;
+
+/** Waits until the workloads that were healthy are healthy again. The failure names those that are not. */
+export async function waitForWorkloads(
+  operation: Operation,
+  { zone, healthTimeoutMs = 10 * MINUTE }: InputOf<'UpdateZone'>,
+  baseline: WorkloadBaseline,
+): Promise<void> {
+  await operation.skippable('these workloads', () =>
+    operation.waitFor['workloads.healthy'](baseline, {
+      what: 'the workloads to be healthy again',
+      giveUpMs: healthTimeoutMs,
+      cancelsAtOnce: true,
+      zone,
+    }),
+  );
+}
+
+/** Taints the nodes that will be removed, so that an evicted pod goes to a node that stays. */
+export const taintOutdatedNodes = (
+  operation: Operation,
+  zone: string,
+  machines: readonly string[],
+): Promise<void> => operation.mutate['nodes.outdated']({ machines }, 'tainting the outdated nodes', zone);
+
+/** Gives up soon, because a restore may be waiting for the lock, and the taint keeps no pod from running. */
+export const untaintNodes = (operation: Operation, zone: string): Promise<void> =>
+  operation.mutateNonCancellable['nodes.outdated']({ machines: [] }, 'untainting the outdated nodes', {
+    zone,
+    giveUpMs: MINUTE,
+  });

@@ -1,0 +1,152 @@
+/**
+ * Replaces several worker nodes together. The operation may continue as new before each phase.
+ *
+ * 1. Create the new machines. Undo: delete them.
+ * 2. Check each with a test pod, and make them schedulable. Commit point.
+ * 3. Drain the old nodes. Undo: uncordon them.
+ * 4. Commit point: delete the old machines.
+ */
+import type { StepOutputs } from '../../domain/plan.ts';
+import type { ResourceRef } from '../../domain/zone/state/manifest.ts';
+import { checkWorkerNodeHealth, waitForApiServer } from '../manifest/joins.ts';
+import { createManifestEditor } from '../manifest/manifest.ts';
+import { deleteMachineFilesFromStore, readManifestEntries } from '../manifest/resources.ts';
+import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
+import { inParallel } from '../runtime/parallel.ts';
+import { readPlanItem } from '../runtime/plan.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import { deleteMachineResources } from './delete-machine.ts';
+import { describeMachine, emptyMachine, type RemoveMachineInput } from './remove-machine.ts';
+
+interface Wave {
+  /** The wave's index in the plan. */
+  readonly index: number;
+  readonly size: number;
+  /** The plan's hash. */
+  readonly hash: string;
+}
+
+export interface WaveProgress {
+  /** The index of the next phase. */
+  readonly phase: number;
+  /** The outputs of the first phase, until they are committed. */
+  readonly created: readonly (readonly [string, ResourceRef])[];
+}
+
+interface Phase {
+  readonly run: (
+    operation: Operation,
+    input: RemoveMachineInput,
+    wave: Wave,
+    created: StepOutputs,
+  ) => Promise<StepOutputs | void>;
+  readonly eventsPerNode: number;
+}
+
+const PHASES: readonly Phase[] = [
+  { run: createMachines, eventsPerNode: 70 },
+  { run: admitNodes, eventsPerNode: 35 },
+  { run: drainNodes, eventsPerNode: 75 },
+  { run: deleteMachines, eventsPerNode: 50 },
+];
+
+/** The history length that a phase may reach. It leaves room to save the operation's state. */
+const EVENT_BUDGET = 1_700;
+
+/** @param checkpoint continues as new if the history has at least `events` events. That run passes `resumed`. */
+export async function replaceWave(
+  operation: Operation,
+  input: RemoveMachineInput,
+  wave: Wave,
+  resumed: WaveProgress | undefined,
+  checkpoint: (progress: WaveProgress, events: number) => Promise<void>,
+): Promise<void> {
+  let created = resumed?.created ?? [];
+  for (const [phase, { run, eventsPerNode }] of [...PHASES.entries()].slice(resumed?.phase)) {
+    if (phase !== resumed?.phase)
+      await checkpoint({ phase, created }, EVENT_BUDGET - wave.size * eventsPerNode);
+    created = [...((await run(operation, input, wave, new Map(created))) ?? [])];
+  }
+}
+
+/** Removes from the manifest what an earlier run created and this run has rolled back. */
+export async function forgetUndoneMachines(
+  operation: Operation,
+  input: RemoveMachineInput,
+  { created }: WaveProgress,
+  { undone, stuck }: RollbackOutcome,
+): Promise<void> {
+  const gone = created.map(([step]) => step).filter((step) => undone.includes(step) && !stuck.includes(step));
+  if (gone.length > 0) await createManifestEditor(operation, input).forget(gone);
+}
+
+async function createMachines(operation: Operation, input: RemoveMachineInput, { index }: Wave) {
+  const { steps, uses } = await readPlanItem(operation, 'UpdateZone', 'waveJoins', index);
+  await waitForApiServer(operation, input.zone);
+  const ledger = createManifestEditor(operation, input, steps);
+  await ledger.hold();
+  const first = steps.filter(({ kind }) => kind !== 'node-admission');
+  return applyPlan(operation, first, { ledger, refs: new Map(Object.entries(uses)) });
+}
+
+async function admitNodes(
+  operation: Operation,
+  input: RemoveMachineInput,
+  { index, hash }: Wave,
+  refs: StepOutputs,
+) {
+  const { machines, steps } = await readPlanItem(operation, 'UpdateZone', 'waveJoins', index);
+  const ledger = createManifestEditor(operation, input, steps);
+  await ledger.hold();
+  await forAll(operation, machines, (machine) => checkWorkerNodeHealth(operation, { machine, hash }, refs));
+  await applyPlan(operation, steps, { ledger, refs });
+  operation.commit(`${machines.map(({ name }) => name).join(', ')} have joined`);
+}
+
+async function drainNodes(operation: Operation, input: RemoveMachineInput, { index }: Wave) {
+  await forAll(
+    operation,
+    await readPlanItem(operation, 'UpdateZone', 'waveRemovals', index),
+    async (plan) => {
+      await emptyMachine(operation, input, plan, await describeMachine(operation, input, plan));
+    },
+  );
+}
+
+async function deleteMachines(operation: Operation, input: RemoveMachineInput, { index }: Wave) {
+  const { zone, bucket } = input;
+  const plans = await readPlanItem(operation, 'UpdateZone', 'waveRemovals', index);
+  const steps = plans.flatMap(({ parts }) => parts.map(({ step }) => step));
+  const entries = await readManifestEntries(
+    operation,
+    input,
+    steps,
+    'reading the resources of the old machines',
+  );
+  const names = plans.map(({ machine }) => machine).join(', ');
+  await operation.passCommitPoint(`${names} are being terminated`, async () => {
+    const deletions = plans.map(async (plan) => {
+      const own = entries.filter(({ step }) => plan.parts.some((part) => part.step === step));
+      await operation.askOnFailure(`removing ${plan.machine}`, () =>
+        deleteMachineResources(operation, plan, own),
+      );
+      await deleteMachineFilesFromStore(operation, zone, own);
+    });
+    await inParallel(...deletions);
+    await createManifestEditor(operation, input).forget(steps);
+    await operation.mutate['services.moved'](
+      { bucket, zone, at: new Date().toISOString() },
+      'recording where the services now run',
+    );
+  });
+}
+
+/** The first failure cancels the other tasks, and is thrown once they have ended, so that no undo races with them. */
+async function forAll<T>(operation: Operation, items: readonly T[], task: (item: T) => Promise<unknown>) {
+  let running: Promise<unknown>[] = [];
+  try {
+    await operation.runConcurrently(() => Promise.all((running = items.map(task))));
+  } finally {
+    await Promise.allSettled(running);
+  }
+}
