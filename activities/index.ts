@@ -77,6 +77,7 @@ import { manifestQueries } from './zone/manifest-queries.ts';
 import { borrowedBackupMutations } from './objects/borrowed-backup-mutations.ts';
 import type { objectRestoreQueries } from './objects/restore-queries.ts';
 import { objectSourceQueries } from './objects/source-queries.ts';
+import { windowQueries } from './operation/window-queries.ts';
 import { planQueries } from './operation/plan-queries.ts';
 import { policyQueries } from './operation/policy-queries.ts';
 import { servicesRecordQueries } from './service/record-queries.ts';
@@ -266,6 +267,7 @@ export const createAwsQueries = (
   ...restoreQueries(clients),
   ...replicaQueries(settings),
   ...planQueries(planStore(clients.s3, settings.bucket)),
+  ...windowQueries(clients, settings.bucket),
   ...servicesRecordQueries(clients),
   ...environmentDnsQueries(clients, settings),
   ...sweepQueries(clients, handlers, settings),

@@ -57,6 +57,19 @@ export const lockRequestMutations = (
     throw new NotYet(`waiting for the lock on zone "${request.zone}"`, delayMs);
   }),
 
+  /** Ends the lease of an operation that keeps running, with a request that revokes its own lease and is then dropped. */
+  'keeper.yield': asActivity('release the zone lock', async (request: LockRequest): Promise<void> => {
+    const { zone, operation } = request;
+    const { holding } = await readLockRecord(s3, bucket, zone, Context.current().cancellationSignal);
+    if (!holdsLock(holding, request)) return;
+    await signalLockManager(temporal, zone, LOCK_MANAGER_MESSAGES.ask, {
+      ...request,
+      urgent: true,
+      revokes: [operation],
+    });
+    throw new NotYet(`waiting for the lock on zone "${zone}" to be released`, pollMs);
+  }),
+
   /** Tells the lock manager that the operation is about to end and no longer needs its lease. */
   'keeper.release': asActivity(
     'release a lease',

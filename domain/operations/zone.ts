@@ -65,6 +65,9 @@ export const zoneOperations = {
       securityUpdates: short.flag(
         "Like `image`, but bake it again with the distribution's security updates.",
       ),
+      window: short
+        .text('Make changes only in this weekly window, e.g. `Sat,Sun 02:00-06:00 Europe/Berlin`.')
+        .optional(),
       healthTimeout: short.duration(
         'Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`).',
       ),
@@ -74,6 +77,8 @@ export const zoneOperations = {
       spec: existingZoneSpecSchema,
       imageId: z.string().min(1),
       ...settingsRequestSchema.shape,
+      /** The weekly maintenance window. Default: any time. */
+      window: z.string().min(1).max(200).optional(),
       /** How long workloads get to be healthy again after a wave. Default: 10 minutes. */
       healthTimeoutMs: z.number().int().min(1_000).optional(),
       drainDeadlineMs,

@@ -44,6 +44,8 @@ import {
 import { findMissingAutomation } from '../../domain/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import { assertQuotaForUpdate } from '../updates/surge-quotas.ts';
+import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
+import { formatTime } from '../../domain/text/time.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -53,6 +55,8 @@ export async function prepare(
 ): Promise<OperationRequest<'UpdateZone'>> {
   const zoneFile = requireDocument(input, 'spec', what);
   const healthTimeoutMs = durationMs(input, 'healthTimeout', what);
+  const { window } = input;
+  if (window !== undefined) parseWindow(window, what);
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
@@ -80,6 +84,7 @@ export async function prepare(
     ...settings.request,
     spec,
     ...(missing.length > 0 && { missing }),
+    ...(window !== undefined && { window }),
     ...(healthTimeoutMs !== undefined && { healthTimeoutMs }),
   };
   const prices = await readPrices(context.prices);
@@ -192,6 +197,14 @@ function hostVolumesLines({ spec: before }: ZoneManifest, { spec: after }: Updat
   return [`hostVolumes becomes: ${wanted.join(', ') || 'none'}`];
 }
 
+function windowLines({ window }: UpdateRequest): string[] {
+  if (window === undefined) return [];
+  const nowMs = Date.now();
+  const opensMs = nextOpening(parseWindow(window), nowMs);
+  const when = opensMs === nowMs ? 'is open now' : `opens at ${formatTime(new Date(opensMs).toISOString())}`;
+  return [`changes start only in the maintenance window (${window}), which ${when}`];
+}
+
 const NOT_ENCRYPTED_NOTE =
   'note: Secrets are not encrypted at rest; to encrypt them, set "kubernetes.encryptSecrets: true" in the zone file';
 
@@ -224,6 +237,7 @@ function requestOf(
       machines,
       ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
       ...hostVolumesLines(manifest, wanted),
+      ...(isDone ? [] : windowLines(wanted)),
       ...notes,
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
     ].join('\n'),

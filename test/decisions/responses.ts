@@ -13,6 +13,8 @@ import { serviceResponses } from './service-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
 import { etcdUsage } from '../domain/etcd-usage-fixture.ts';
+import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
+import { assumptionsOfUpdate } from '../../domain/zone/operations/update-assumptions.ts';
 
 const nothing = (): undefined => undefined;
 const NO_PODS = {
@@ -82,6 +84,9 @@ export const defaultResponses: Responses = {
   'nodes.ready': nothing,
   'restored.add': nothing,
   'restored.forget': nothing,
+  'window.opens': ({ window, nowMs }) => nextOpening(parseWindow(window), nowMs),
+  'update.assumptions': ({ done }, world) =>
+    assumptionsOfUpdate(manifestOf(world), JSON.parse(world.plan), done),
   'nodes.outdated': nothing,
   'workloads.look': () => ({ newestMs: 0, unhealthy: [], unhealthyText: '' }),
   'workloads.healthy': nothing,

@@ -61,7 +61,7 @@ export class Server {
 
   async #work(queues: readonly string[]): Promise<void> {
     const connection = this.#env.nativeConnection;
-    const lockActivities = ['keeper.ask', 'keeper.release', 'keeper.settle', 'keeper.watch'];
+    const lockActivities = ['keeper.ask', 'keeper.release', 'keeper.settle', 'keeper.watch', 'keeper.yield'];
     const names = [...Cloud.activities, ...lockActivities];
     const activities = Object.fromEntries(
       names.map((name) => [name, (input: unknown) => this.#perform(name, input)]),
@@ -102,7 +102,7 @@ export class Server {
   async #perform(activity: string, input: unknown): Promise<unknown> {
     const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
     if (activity === 'keeper.ask') return this.#admit(input as LockRequest);
-    if (activity === 'keeper.release') return undefined;
+    if (activity === 'keeper.release' || activity === 'keeper.yield') return undefined;
     if (activity === 'keeper.settle') return HELD;
     if (activity === 'keeper.watch')
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });

@@ -16,17 +16,19 @@ before(async () => {
 after(() => server.close());
 
 /** Changes the instance type of `count` worker nodes. `tainted` lists how many nodes each call has tainted. */
-async function update(count, maxSurge, { answers = {}, choices = {}, ...options } = {}) {
-  const world = activeZone(withWorkers(count));
+async function update(
+  count,
+  maxSurge,
+  { answers = {}, choices = {}, window, world = activeZone(withWorkers(count)) } = {},
+) {
   const spec = zoneSpec({ ...withWorkers(count), workers: [{ instanceType: 'm6i.large', count, maxSurge }] });
   const tainted = [];
   const run = await server.start({
     type: 'UpdateZone',
     world,
-    input: { zone: 'zone03', bucket: 'store', spec, imageId: zoneFacts().imageId },
+    input: { zone: 'zone03', bucket: 'store', spec, window, imageId: zoneFacts().imageId },
     choices: { approve: 'approve', ...choices },
     answers: { 'nodes.outdated': ({ machines }) => void tainted.push(machines.length), ...answers },
-    ...options,
   });
   const end = await run.end();
   assertManifestMatches(world, true);
@@ -39,7 +41,7 @@ async function update(count, maxSurge, { answers = {}, choices = {}, ...options 
   );
   const signs = { 'instance.create': '+', 'instance.delete': '-', 'workloads.healthy': '?' };
   const order = run.cloud.calls.map((call) => signs[call.split(' ')[0]] ?? '').join('');
-  return { ...end, order, tainted, workers: workerNodeNames(world.manifest).length };
+  return { ...end, run, order, tainted, workers: workerNodeNames(world.manifest).length };
 }
 
 test('replaces one node and then maxSurge at a time, and checks the workloads after each wave', async () => {
@@ -80,4 +82,44 @@ test('replaces one node at a time if the border cannot check workloads', async (
     answers: { 'workloads.look': fails(UNREGISTERED_ACTIVITY) },
   });
   assert.deepEqual([type, order, tainted], ['done', '+-+-+-', []]);
+});
+
+const window = 'Sat 02:00-06:00';
+
+/** An update of two nodes whose window is closed at one check, and for which `machine` is repaired while it waits. */
+function updateInWindows(closedAt, machine) {
+  const world = activeZone(withWorkers(2));
+  const repair = (entry) =>
+    entry.step === `machines/${machine}/instance` ? { ...entry, ref: { ...entry.ref, id: 'i-0a' } } : entry;
+  let checks = 0;
+  const opens = ({ nowMs }) => {
+    if (checks === closedAt) world.manifest = { ...world.manifest, made: world.manifest.made.map(repair) };
+    return ++checks === closedAt ? nowMs + 86_400_000 : nowMs;
+  };
+  return update(2, 1, { window, world, answers: { 'window.opens': opens } });
+}
+
+test('changes nothing before its window, and then checks its plan again', async () => {
+  const { type, run } = await updateInWindows(1);
+  assert.equal(type, 'done');
+  assert.deepEqual(run.cloud.calls.slice(2, 6), [
+    'window.opens',
+    'window.opens',
+    'plan.make',
+    'manifest.hold',
+  ]);
+});
+
+test('waits untainted between waves, says until when, and continues after the repair of a finished node', async () => {
+  const { type, tainted, run } = await updateInWindows(3, 'worker-2');
+  assert.deepEqual([type, tainted], ['done', [2, 0, 1]]);
+  const waits = (await run.explained()).flatMap((one) => one.waits);
+  const { since, until } = waits.find(({ what }) => what.includes(window));
+  assert.ok(since < until && until <= waits.at(-1).since);
+});
+
+test('stops if a node that it has yet to replace was repaired while it waited', async () => {
+  const { type, message, order, tainted } = await updateInWindows(3, 'worker-1');
+  assert.deepEqual([type, order, tainted], ['Declined', '+-?', [2, 0]]);
+  assert.match(message, /the machines that it has yet to add or remove changed/);
 });

@@ -31,6 +31,8 @@ export interface ZoneLockClient {
   readonly fence: Fence | undefined;
   /** Acquires the zone lock. Returns at once if the operation needs no lock. */
   admit(): Promise<void>;
+  /** Releases the lock, runs `wait`, and queues for the lock again. Meanwhile the outdated fence refuses every mutation. */
+  whileReleased(wait: () => Promise<void>): Promise<void>;
   /** Takes over the lock from the operation's previous run, if that held one. */
   restore(fence: Fence | undefined): void;
   /** Tells the lock manager that this operation is about to close. The lock passes to the next operation once it has. */
@@ -47,6 +49,7 @@ type FinalAnswer =
  */
 export function createZoneLockClient(operation: Operation, abort: () => void): ZoneLockClient {
   let asked = false;
+  let isReleased = false;
   let end: FinalAnswer | undefined;
   let by: LockBlocker | undefined;
   let fence: Fence | undefined;
@@ -55,7 +58,7 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     if (answer?.operation !== operation.id) return;
     if (answer.kind === 'in line') by = answer.by;
     else if (answer.kind !== 'make way') end ??= answer;
-    else if (fence !== undefined) makeWay(operation, truncate(String(answer.to), 200), abort);
+    else if (fence !== undefined && !isReleased) makeWay(operation, truncate(String(answer.to), 200), abort);
   });
   const answered = () => end !== undefined;
   const ask = (request: LockRequest) =>
@@ -74,21 +77,31 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
         if (by !== undefined && by !== seen) change(heldBy(zone, by));
       }
     });
+  const acquire = async (request: LockRequest | undefined) => {
+    if (request === undefined) return;
+    await operation.waitIfPaused();
+    asked = true;
+    const asking = new CancellationScope();
+    void asking.run(() => ask(request));
+    await condition(() => answered() || by !== undefined);
+    if (!answered() && by !== undefined) await waitInQueue(request.zone, by);
+    asking.cancel();
+    fence = fenceIn(end as FinalAnswer, request.zone);
+  };
   return {
     get fence() {
       return fence;
     },
-    async admit() {
+    admit: () => acquire(requestOf(operation)),
+    async whileReleased(wait) {
       const request = requestOf(operation);
-      if (request === undefined) return;
-      await operation.waitIfPaused();
-      asked = true;
-      const asking = new CancellationScope();
-      void asking.run(() => ask(request));
-      await condition(() => answered() || by !== undefined);
-      if (!answered() && by !== undefined) await waitInQueue(request.zone, by);
-      asking.cancel();
-      fence = fenceIn(end as FinalAnswer, request.zone);
+      if (request === undefined) return wait();
+      isReleased = true;
+      await yieldLock({ ...request, wait: true });
+      await wait();
+      [end, by] = [undefined, undefined];
+      await acquire({ ...request, askedAt: new Date().toISOString(), wait: true });
+      isReleased = false;
     },
     restore(given) {
       asked = given !== undefined;
@@ -114,6 +127,13 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     },
   };
 }
+
+const yieldLock = (request: LockRequest): Promise<void> =>
+  scheduleActivityWithoutLockLease['keeper.yield'](request, {
+    ...STATE_WRITE_ACTIVITY_OPTIONS,
+    taskQueue: TASK_QUEUES.keeper,
+    summary: `releasing the lock on ${request.zone}`,
+  });
 
 /** Returns the fencing token from the lock manager's reply. Throws `Conflict` if the lock was refused. */
 function fenceIn(end: FinalAnswer, zone: string) {

@@ -69,6 +69,11 @@ export interface RollbackOutcome {
   readonly stuck: readonly string[];
 }
 
+interface ZoneLock {
+  readonly fence: Fence | undefined;
+  whileReleased(wait: () => Promise<void>): Promise<void>;
+}
+
 export type FailureCallback = (end: RollbackOutcome) => Promise<void>;
 
 /** Arguments after an activity's input: its summary in the Temporal UI, and the zone to run it in (default: none). */
@@ -81,7 +86,7 @@ type CallArgs = [summary: string, zone?: string];
 export class Operation extends RunControl {
   /** The operation id that resources are tagged with. It includes the first run id, because workflow ids are reused. */
   readonly id: string;
-  readonly #fenceOf: () => Fence | undefined;
+  readonly #lockOf: () => ZoneLock;
   readonly #failureCallbacks: FailureCallback[] = [];
   #endsZone = false;
   /** The state that the previous run passed on when it continued as new, if there was one. */
@@ -116,22 +121,22 @@ export class Operation extends RunControl {
   readonly waitOrThrow: WaitActivityProxy<[options: OperationWaitOptions]> = activityProxy(
     this.#waitOrThrow.bind(this),
   );
-  /** @param fenceOf returns the fencing token, once the zone lock is granted */
+
   constructor(
     row: OperationDefinition,
     input: RunControl['input'],
     status: OperationStatus,
-    fenceOf: () => Fence | undefined,
+    lockOf: () => ZoneLock,
   ) {
     super(row, input, status);
     const { workflowId, firstExecutionRunId } = workflowInfo();
     this.id = operationIdOf(workflowId, firstExecutionRunId);
-    this.#fenceOf = fenceOf;
+    this.#lockOf = lockOf;
   }
 
   /** The fencing token of the zone lock. `undefined` if the operation holds no lock. */
   get fence(): Fence | undefined {
-    return this.#fenceOf();
+    return this.#lockOf().fence;
   }
   /** The lease that the runtime passes to every mutation and resource handler. */
   get lease(): Lease {
@@ -146,6 +151,11 @@ export class Operation extends RunControl {
   }
   get failureCallbacks(): readonly FailureCallback[] {
     return this.#failureCallbacks;
+  }
+
+  /** Lets other operations have the zone lock while `wait` runs. Nothing may be left to undo. */
+  withoutLock(wait: () => Promise<void>): Promise<void> {
+    return this.#lockOf().whileReleased(wait);
   }
 
   /** Declares that the zone no longer exists after this operation, so that its lock manager can end. */

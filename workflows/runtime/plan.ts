@@ -27,6 +27,13 @@ export const storePlanAndReturnSummary = <T extends Outlined>(
   input: PlannerInput<T>,
 ): Promise<NonNullable<PlannerResult<T>['outline']>> => makeAndRead(operation, type, input, ['outline']);
 
+/** Repeats the checks of planning, and fails if the zone has changed so that the stored plan no longer holds. */
+export const confirmPlan = <T extends Outlined>(
+  operation: Operation,
+  type: T,
+  input: PlannerInput<T>,
+): Promise<unknown> => makeAndRead(operation, type, input, ['outline', 'hash'], true);
+
 /** Reads the item at index `at` of one of the lists in the operation's stored plan. */
 export async function readPlanItem<T extends Outlined, K extends keyof PlannerResult<T> & string>(
   operation: Operation,
@@ -58,13 +65,14 @@ async function makeAndRead<R>(
   type: PlannedOperation,
   input: PlannerInput<PlannedOperation>,
   part: PlanPath,
+  isRepeated = hasBodyRunWithoutZoneLock(operation),
 ): Promise<R> {
   await operation.waitIfPaused();
   const { id } = operation;
   const write = (page: MutationInput<'page.write'>, summary: string) =>
     scheduleMutation['page.write'](page, operation, { ...SHORT_ACTIVITY_OPTIONS, summary });
   const text = JSON.stringify(input);
-  const again = hasBodyRunWithoutZoneLock(operation) ? ({ again: true } as const) : {};
+  const again = isRepeated ? ({ again: true } as const) : {};
   const given =
     splitIntoPages(text).length === 1
       ? input

@@ -46,7 +46,7 @@ export async function runOperation<S extends InputSchema, R>(
   const input = (handWritten?.input as z.output<S> | undefined) ?? parseInput(row, raw);
   const status = new OperationStatus(input);
   const root = new CancellationScope();
-  const operation: Operation = new Operation(row, input, status, () => admission.fence);
+  const operation: Operation = new Operation(row, input, status, () => admission);
   const admission = createZoneLockClient(operation, () => root.cancel());
   if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);

@@ -11,6 +11,8 @@
  * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `manifest/update-settings.ts`.
  *
+ * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
+ *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -20,7 +22,7 @@ import { WORKER_NODE_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
-import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem, confirmPlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import {
   continueAsNewIfHistoryIsLong,
@@ -46,6 +48,8 @@ import {
   waitForWorkloads,
 } from '../node/protect-workloads.ts';
 import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
+import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -91,6 +95,26 @@ async function update(operation: Operation, input: Input): Promise<UpdateZoneRes
     await checkpoint(operation, { outline, done, labelled });
   if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
   const { moves } = outline;
+  await changeMachines(operation, input, { outline, done, ...(wave && { wave }) });
+  if (outline.encryption !== undefined || outline.changesSettings)
+    await checkpoint(operation, { outline, done: moves.length });
+  if (input.window !== undefined && (outline.encryption !== undefined || outline.changesSettings))
+    await continueInWindow(operation, input, input.window, { outline, done: moves.length });
+  if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
+  if (outline.changesSettings) await finishSettingsUpdate(operation, input);
+  return {
+    zone: input.zone,
+    joined: moves.flatMap(({ join = [] }) => join),
+    removed: moves.flatMap(({ remove = [] }) => remove),
+  };
+}
+
+async function changeMachines(
+  operation: Operation,
+  input: Input,
+  { outline, done, wave }: Checkpoint,
+): Promise<void> {
+  const { moves } = outline;
   let at = wave ? await replaceWorkerNodes(operation, input, { outline, done, wave }) : done;
   while (at < moves.length) {
     const added = addedAt(outline, at);
@@ -102,6 +126,8 @@ async function update(operation: Operation, input: Input): Promise<UpdateZoneRes
         added > 1 ? MAX_HISTORY_EVENTS_BEFORE_JOIN : undefined,
       );
     }
+    if (input.window !== undefined)
+      await continueInWindow(operation, input, input.window, { outline, done: at });
     if (isInWave(outline, at)) at = await replaceWorkerNodes(operation, input, { outline, done: at });
     else {
       await (added > 1
@@ -112,15 +138,6 @@ async function update(operation: Operation, input: Input): Promise<UpdateZoneRes
   }
   // Every tainted node is gone.
   taintedInThisRun = false;
-  if (outline.encryption !== undefined || outline.changesSettings)
-    await checkpoint(operation, { outline, done: moves.length });
-  if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
-  if (outline.changesSettings) await finishSettingsUpdate(operation, input);
-  return {
-    zone: input.zone,
-    joined: moves.flatMap(({ join = [] }) => join),
-    removed: moves.flatMap(({ remove = [] }) => remove),
-  };
 }
 
 async function cleanUp(operation: Operation, input: Input, end: RollbackOutcome): Promise<void> {
@@ -165,6 +182,7 @@ async function replaceWorkerNodes(
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const outline = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
   await obtainPlanApproval(operation, outline.hash, `update ${outline.domain} to match its zone file`);
+  if (input.window !== undefined) await beginInWindow(operation, input, input.window);
   const backup = outline.backsUp ? await backUpEtcd(operation, input) : undefined;
   if (outline.changesOutside) await updateOutsideAccess(operation, input);
   if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
@@ -172,6 +190,43 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const kubernetes = { ...outline.kubernetes, backup };
   await upgradeFirstDirector(operation, input, kubernetes, (at) => runMove(operation, input, at));
   return { outline: { ...outline, kubernetes }, done: outline.kubernetes.firstMoves, labelled: 0 };
+}
+
+async function beginInWindow(operation: Operation, input: Input, window: string): Promise<void> {
+  const opensMs = await closedUntil(operation, window);
+  if (opensMs === undefined) return;
+  await waitForWindow(operation, window, opensMs);
+  await confirmPlan(operation, 'UpdateZone', input);
+}
+
+/** If the window has closed, waits for the next one, and then fails unless the rest of the plan still holds. */
+async function continueInWindow(
+  operation: Operation,
+  input: Input,
+  window: string,
+  { outline: { moves }, done }: Checkpoint,
+): Promise<void> {
+  const opensMs = await closedUntil(operation, window);
+  if (opensMs === undefined) return;
+  operation.commit(`${done} of ${moves.length} machine changes are finished`);
+  // An abort could not remove the taints without the lock.
+  if (isTainted(operation)) await taintOutdatedNodes(operation, input.zone, []);
+  taintedInThisRun = false;
+  const read = () =>
+    operation.read['update.assumptions'](
+      { operation: operation.id, done },
+      'reading what the plan relies on',
+    );
+  const before = await read();
+  await waitForWindow(operation, window, opensMs);
+  const changed = Object.entries(await read()).flatMap(([what, hash]) => (before[what] === hash ? [] : what));
+  if (changed.length > 0)
+    throw createDeclinedFailure(
+      `Cannot continue the update: ${changed.join(' and ')} changed while it waited for its window; run "zonewright zone update" again to plan the rest`,
+    );
+  if (moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
+    await backUpEtcd(operation, input);
+  await createManifestEditor(operation, input).hold();
 }
 
 /** Takes and proves a backup, and returns its name. */

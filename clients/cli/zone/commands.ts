@@ -126,6 +126,10 @@ export function addZoneCommands(program: CliCommand): void {
         'stop if workloads are not healthy this long after a wave of worker nodes (default: 10m)',
         asText(parseDuration),
       )
+      .option(
+        '--window <window>',
+        'make changes only in this weekly window, e.g. "Sat,Sun 02:00-06:00 Europe/Berlin" (default: any time)',
+      )
       .description("update a zone's machines, settings and resources to match its zone file")
       .example('zone update zone.yaml --plan', 'Preview the changes')
       .example('zone update zone.yaml --image', 'Apply the changes and move to a new image')

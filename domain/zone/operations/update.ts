@@ -58,6 +58,7 @@ import {
 } from './upgrade-kubernetes.ts';
 import { planOutsideAccessUpdate, type OutsideAccessUpdate } from './outside-access.ts';
 import { planReplacementWaves, type ReplacementWave } from './replacement-waves.ts';
+import { parseWindow } from '../../maintenance-window.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -243,6 +244,8 @@ export interface UpdateRequest extends SettingsRequest {
   /** The new spec. */
   readonly spec: ZoneSpec;
   readonly imageId: string;
+  /** The maintenance window, which is approved with the plan. */
+  readonly window?: string | undefined;
 }
 
 /** The changes that make a zone match its zone file. Plain JSON. */
@@ -308,10 +311,11 @@ export interface ZoneUpdatePlanSummary extends Pick<
  */
 export function planUpdate(
   manifest: ZoneManifest,
-  { spec: given, imageId, missing, ...request }: UpdateRequest,
+  { spec: given, imageId, missing, window, ...request }: UpdateRequest,
   userDataOf: RenderUserData,
 ): UpdatePlan {
   assertZoneActive(manifest);
+  if (window !== undefined) parseWindow(window);
   const { zone, domain, made } = manifest;
   const spec = withKubernetesDefaults(given, manifest.spec.kubernetes);
   const issues = [
@@ -350,7 +354,7 @@ export function planUpdate(
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
   const inPlace = { rules, outside: planOutsideAccessUpdate(manifest, spec), labels, tags, settings };
-  const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing });
+  const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing, window });
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   return {
