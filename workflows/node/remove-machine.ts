@@ -66,22 +66,32 @@ export interface StateOfMachineToRemove {
 
 export async function describeMachine(
   operation: Operation,
-  { bucket, zone, terminatesAt }: RemoveMachineInput,
+  input: RemoveMachineInput,
   plan: RemovePlan,
 ): Promise<StateOfMachineToRemove> {
+  const { bucket, zone } = input;
   const wanted = { bucket, key: manifestKey(zone), ...selectorForMachineResources(plan.machine) };
   const parts = await operation.read['manifest.parts'](
     wanted,
     `reading the recorded resources of machine ${plan.machine}`,
   );
+  return { parts, ...(await describeLiveMachine(operation, input, plan)) };
+}
+
+/** Like {@link describeMachine}, without reading the manifest. */
+export async function describeLiveMachine(
+  operation: Operation,
+  { bucket, zone, terminatesAt }: RemoveMachineInput,
+  plan: RemovePlan,
+): Promise<Omit<StateOfMachineToRemove, 'parts'>> {
   const alive = await isMachineRunning(operation, plan);
   const seen = await (terminatesAt === undefined ? describeNode : describeNodeQuickly)(operation, plan);
-  if (seen?.standIns === undefined) return { parts, alive, seen };
+  if (seen?.standIns === undefined) return { alive, seen };
   const withoutSurge = await operation.read['services.withoutSurge'](
     { bucket, zone },
     'reading which services allow no extra instance',
   );
-  return { parts, alive, seen: { ...withPlannedStandIns(seen, withoutSurge), withoutSurge } };
+  return { alive, seen: { ...withPlannedStandIns(seen, withoutSurge), withoutSurge } };
 }
 
 /**

@@ -16,7 +16,7 @@ import { inParallel } from '../runtime/parallel.ts';
 import { readPlanItem } from '../runtime/plan.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { deleteMachineResources } from './delete-machine.ts';
-import { describeMachine, emptyMachine, type RemoveMachineInput } from './remove-machine.ts';
+import { describeLiveMachine, emptyMachine, type RemoveMachineInput } from './remove-machine.ts';
 
 interface Wave {
   /** The wave's index in the plan. */
@@ -45,7 +45,8 @@ interface Phase {
 
 const PHASES: readonly Phase[] = [
   { run: createMachines, eventsPerNode: 70 },
-  { run: admitNodes, eventsPerNode: 35 },
+  // Includes a rollback of the new machines.
+  { run: admitNodes, eventsPerNode: 70 },
   { run: drainNodes, eventsPerNode: 75 },
   { run: deleteMachines, eventsPerNode: 50 },
 ];
@@ -108,7 +109,10 @@ async function drainNodes(operation: Operation, input: RemoveMachineInput, { ind
     operation,
     await readPlanItem(operation, 'UpdateZone', 'waveRemovals', index),
     async (plan) => {
-      await emptyMachine(operation, input, plan, await describeMachine(operation, input, plan));
+      await emptyMachine(operation, input, plan, {
+        parts: [],
+        ...(await describeLiveMachine(operation, input, plan)),
+      });
     },
   );
 }

@@ -96,7 +96,7 @@ const pool = z.strictObject({
   count: wholeNumber(1, MAX_WORKERS).meta({ description: 'Number of worker nodes in the pool.' }),
   maxSurge: wholeNumber(1, MAX_WORKERS).optional().meta({
     description:
-      'How many nodes of the pool an update replaces at a time. Changing it replaces no machine. Default: 1.',
+      'How many nodes of the pool an update replaces at a time; a wave has at most 20. Changing it replaces no machine. Default: 1.',
   }),
   pods: z.boolean().optional().meta({
     description:
