@@ -7,6 +7,7 @@ import { limits } from './benches/limits.ts';
 import { largeLoad, load } from './benches/load.ts';
 import { operations } from './benches/operations.ts';
 import { start } from './benches/start.ts';
+import { waves } from './benches/waves.ts';
 import type { Bench } from './bench.ts';
 
 export const BENCHES: readonly Bench[] = [
@@ -15,6 +16,7 @@ export const BENCHES: readonly Bench[] = [
   bake,
   hollowRoll,
   largeRoll,
+  waves,
   badRelease,
   backup,
   limits,

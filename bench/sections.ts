@@ -171,6 +171,14 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       }),
     ],
   },
+  waves: {
+    method:
+      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services.',
+    tables: [
+      columnPerGroup(same('one node', '100 nodes'), same('time', 'S3 calls', 'other AWS calls')),
+      list('100 nodes', same('ratio to one node')),
+    ],
+  },
   'large-roll': {
     method:
       'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate. That work fills both cores, and each of its four batches waits for the one before.',

@@ -1,3 +1,4 @@
+import { ApplicationFailure } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
@@ -28,12 +29,11 @@ async function update(
     world,
     input: { zone: 'zone03', bucket: 'store', spec, window, imageId: zoneFacts().imageId },
     choices: { approve: 'approve', ...choices },
-    answers: { 'nodes.outdated': ({ machines }) => void tainted.push(machines.length), ...answers },
+    answers: { 'nodes.outdated': ({ machines }) => tainted.push(machines.length), ...answers },
   });
   const end = await run.end();
   assertManifestMatches(world, true);
   const runs = await runsOf(server, run.handle.workflowId);
-  console.log(runs.map(({ events }) => events.length).join());
   assertSmallHistories(runs);
   assert.deepEqual(
     world.things.filter(({ kind }) => kind === 'node-cordon'),
@@ -79,7 +79,10 @@ test('keeps and uncordons the old nodes of a wave whose drain fails', async () =
 
 test('replaces one node at a time if the border cannot check workloads', async () => {
   const { type, order, tainted } = await update(3, 2, {
-    answers: { 'workloads.look': fails(UNREGISTERED_ACTIVITY) },
+    answers: {
+      'workloads.look': () =>
+        Promise.reject(ApplicationFailure.retryable('not registered', UNREGISTERED_ACTIVITY)),
+    },
   });
   assert.deepEqual([type, order, tainted], ['done', '+-+-+-', []]);
 });

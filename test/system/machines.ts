@@ -22,7 +22,7 @@ import { collectPages } from '../../domain/pagination.ts';
 export interface Machine {
   readonly id: string;
   readonly interfaceId: string;
-  readonly subnetId?: string;
+  readonly subnetId?: string | undefined;
   readonly privateIp: string;
   readonly publicIp: string | undefined;
 }

@@ -67,6 +67,40 @@ suite('the zone lock manager', () => {
     assert.match((await stage.records()).join(), /stuck-holder/);
   });
 
+  async function beginYielding(zone) {
+    const handle = await stage.begin(zone, 'update', undefined, 'ToyYielder');
+    while ((await handle.query('explain')).headline !== 'waits for its window') await sleep(50);
+    return handle;
+  }
+
+  test(
+    'lets a restore run while an operation waits for its window, and then grants a new lease',
+    { timeout: 60_000 },
+    async () => {
+      const waiting = await beginYielding('window');
+      const restore = await stage.begin('window', 'restore', undefined, 'EtcdRestore');
+      await stage.waitUntilHolding(restore);
+      await waiting.signal('open');
+      await stage.waitUntilQueued('window', waiting);
+      for (const handle of [restore, waiting]) stage.release(handle);
+      assert.deepEqual(await Promise.all([restore.result(), waiting.result()]), [3, 5]);
+    },
+  );
+
+  test(
+    'leaves the lock with its holder if an operation is aborted before its window',
+    { timeout: 60_000 },
+    async () => {
+      const waiting = await beginYielding('shut');
+      const other = await stage.begin('shut', 'other');
+      await stage.waitUntilHolding(other);
+      await waiting.executeUpdate('abort', { args: [{ actor: 'bob', reason: '' }] });
+      assert.match(await failureOf(waiting), /Aborted/);
+      stage.release(other);
+      assert.equal(await other.result(), 3);
+    },
+  );
+
   test('continues as new on its own and keeps its queue', async () => {
     const keeper = await stage.startKeeper('long', 20);
     const first = await stage.begin('long', 'first');

@@ -1,5 +1,5 @@
 /** Toy operations that lock a zone or one service of it, and the real lock manager. */
-import { scheduleActivity } from '@temporalio/workflow';
+import { scheduleActivity, condition, defineSignal, setHandler } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
 import { obtainPlanApproval } from '../../workflows/runtime/approval.ts';
@@ -60,3 +60,14 @@ export const ToyStuck = (raw: unknown): Promise<number> =>
       scheduleActivity<number>('toy.act', [{ lease: operation.lease }], SHORT_ACTIVITY_OPTIONS),
     ),
   );
+
+/** Like `ToyHolder`, but first releases the lock until it gets the signal `open`. */
+export const ToyYielder = (raw: unknown): Promise<number> =>
+  runOperation(row, raw, async (operation) => {
+    let isOpen = false;
+    setHandler(defineSignal('open'), () => void (isOpen = true));
+    await operation.withoutLock(() =>
+      operation.status.whileWaiting({ what: 'its window' }, () => condition(() => isOpen)),
+    );
+    return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], SHORT_ACTIVITY_OPTIONS);
+  });

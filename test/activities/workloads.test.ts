@@ -1,0 +1,110 @@
+/** The API server is real. No controller runs, so the tests write the status of workloads. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fetch } from 'undici';
+import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { OUTDATED_TAINT, taintMutations } from '../../activities/node/taint-mutations.ts';
+import { workloadQueries } from '../../activities/node/workload-queries.ts';
+import { until } from '../system/until.ts';
+import { startControlPlane } from './control-plane.ts';
+import { inActivity } from './run-handler.ts';
+
+const namespace = 'default';
+const containers = [{ name: 'main', image: 'main' }];
+let plane, access, api;
+before(async () => {
+  plane = await startControlPlane();
+  access = plane.access.kubernetes;
+  api = connectKubernetes(access, new AbortController().signal);
+  await until('the namespace', 60, () => api.core.readNamespace({ name: namespace }));
+});
+after(() => plane.stop());
+
+function setReady(kind, name, ready) {
+  const status =
+    kind === 'DaemonSet'
+      ? { desiredNumberScheduled: 1, numberReady: ready }
+      : { replicas: 1, readyReplicas: ready };
+  return api.apps[`patchNamespaced${kind}Status`]({ namespace, name, body: { status } });
+}
+
+async function create(kind, name, ready) {
+  const spec = {
+    selector: { matchLabels: { name } },
+    template: { metadata: { labels: { name } }, spec: { containers } },
+  };
+  await api.apps[`createNamespaced${kind}`]({ namespace, body: { metadata: { name }, spec } });
+  await setReady(kind, name, ready);
+}
+
+const look = (as = access) => inActivity(() => workloadQueries(as)['workloads.look']({}));
+const check = (baseline, as = access) => inActivity(() => workloadQueries(as)['workloads.healthy'](baseline));
+
+for (const kind of ['Deployment', 'StatefulSet', 'DaemonSet', 'ReplicaSet'])
+  test(`names a ${kind} that was healthy until it is healthy again`, async () => {
+    await create(kind, 'cart', 1);
+    const baseline = await look();
+    await setReady(kind, 'cart', 0);
+    await assert.rejects(check(baseline), new RegExp(`${kind} default/cart has 0 of 1 pods ready`));
+    await setReady(kind, 'cart', 1);
+    await check(baseline);
+  });
+
+test('ignores workloads that were unhealthy before, or are new', async () => {
+  await create('Deployment', 'broken', 0);
+  const baseline = await look();
+  assert.match(baseline.unhealthyText, /default\/broken/);
+  await sleep(1_100);
+  await create('Deployment', 'new', 0);
+  await check(baseline);
+});
+
+test('finds workloads through their pods if it may not list them', async () => {
+  const post = (resource, object) =>
+    fetch(`${access.server}/apis/rbac.authorization.k8s.io/v1/${resource}`, {
+      method: 'POST',
+      dispatcher: apiServerConnectionPool(access),
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ metadata: { name: 'old' }, ...object }),
+    });
+  await post('clusterroles', {
+    rules: [
+      { apiGroups: [''], resources: ['pods'], verbs: ['list'] },
+      { apiGroups: ['apps'], resources: ['deployments'], verbs: ['get'] },
+    ],
+  });
+  await post('clusterrolebindings', {
+    roleRef: { kind: 'ClusterRole', name: 'old' },
+    subjects: [{ kind: 'User', name: 'unprivileged' }],
+  });
+  await create('Deployment', 'my-shop', 1);
+  await api.core.createNamespacedServiceAccount({ namespace, body: { metadata: { name: 'shop' } } });
+  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'my-shop-5d4f', uid: '1' }];
+  await api.core.createNamespacedPod({
+    namespace,
+    body: { metadata: { name: 'shop', ownerReferences }, spec: { containers, serviceAccountName: 'shop' } },
+  });
+  const baseline = await until('the role to apply', 10, () => look(plane.asUnprivileged));
+  await setReady('Deployment', 'my-shop', 0);
+  await assert.rejects(check(baseline, plane.asUnprivileged), /Deployment default\/my-shop/);
+});
+
+test('taints exactly the outdated nodes, and keeps their other taints', async () => {
+  for (const slot of ['0', '1'])
+    await api.core.createNode({
+      body: {
+        metadata: { name: `node-${slot}`, labels: { 'zonewright.dev/slot': slot } },
+        spec: { taints: [{ key: 'gpu', effect: 'NoSchedule' }] },
+      },
+    });
+  const keys = async () =>
+    (await api.core.listNode()).items.map(({ spec }) => spec.taints.map(({ key }) => key));
+  const taint = (...machines) => inActivity(() => taintMutations(access)['nodes.outdated']({ machines }));
+  const [first, second] = await keys();
+  await taint('worker-1');
+  await taint('worker-1');
+  assert.deepEqual(await keys(), [first, [...second, OUTDATED_TAINT.key]]);
+  await taint();
+  assert.deepEqual(await keys(), [first, second]);
+});
