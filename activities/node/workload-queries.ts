@@ -44,7 +44,7 @@ const POLL_MS = 2_000;
 
 export const workloadQueries = (access: KubernetesAccess) => ({
   /** Notes which workloads have all their pods ready. */
-  'workloads.look': asActivity('list the workloads', async (_: object): Promise<WorkloadBaseline> => {
+  'workloads.look': asActivity('list the workloads', async (_input: object): Promise<WorkloadBaseline> => {
     const all = await readWorkloads(access);
     const unhealthy = all.filter(isUnhealthy);
     return {

@@ -174,7 +174,7 @@ async function replaceWorkerNodes(
     );
   else await runMove(operation, input, done);
   // A node that keeps its data volume joins last, and must stay if the check fails.
-  if (!operation.undos.isFullyCommitted) operation.commit(`${moves[done]?.join} has joined`);
+  if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   if (baseline) await waitForWorkloads(operation, input, baseline);
   return done + size;
 }
