@@ -18,6 +18,8 @@ export function apiProxyConfig({ cluster, domain }: MachineConfig): MachineFile 
 global
   log stdout format raw daemon notice
   maxconn 2000
+  # An unused address gets connections until its first check has failed.
+  max-spread-checks 10ms
 
 defaults
   mode tcp
