@@ -88,6 +88,7 @@ import { bundleMutations } from './pki/bundle-mutations.ts';
 import { transitAttachmentHandler, vpcPeeringHandler } from './network/connection-handlers.ts';
 import { issuerKeysHandler } from './pki/issuer-keys-handler.ts';
 import { builderPolicyHandler } from './iam/builder-policy-handler.ts';
+import { spotQueries } from './machine/spot-queries.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -260,6 +261,7 @@ export const createAwsQueries = (
   ...imageQueries(clients, settings),
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
+  ...spotQueries(clients, settings),
   ...manifestQueries(clients),
   ...objectSourceQueries(clients),
   ...recoveryQueries(clients),

@@ -4,6 +4,7 @@ import { backupScheduleId, findSchedule, type ScheduleClient } from './schedule-
 import type { Automation } from './zone/operations/settings-request.ts';
 import { zoneWatchWorkflowId } from './zone/operations/watch.ts';
 import type { ZoneManifest } from './zone/state/manifest.ts';
+import { hasSpotPool, spotWatchWorkflowId } from './zone/operations/spot.ts';
 
 /** The part of Temporal's client that is used here. */
 interface Client {
@@ -21,7 +22,7 @@ interface MissingAutomation {
 /** Finds the schedules and the watch that a zone's file asks for and Temporal lacks. A failure becomes a warning. */
 export async function findMissingAutomation(
   temporal: () => Promise<Client>,
-  { zone, spec: { backups, selfReplace } }: ZoneManifest,
+  { zone, spec: { backups, selfReplace, workers } }: ZoneManifest,
 ): Promise<MissingAutomation> {
   const lacks = async (id: string): Promise<boolean> =>
     !(await findSchedule((await temporal()).schedule, id));
@@ -30,6 +31,8 @@ export async function findMissingAutomation(
     if (backups && (await lacks(backupScheduleId(zone)))) missing.push('backup schedule');
     if (backups?.drill && (await lacks(drillId(zone)))) missing.push('drill schedule');
     if (selfReplace && !(await isRunning(await temporal(), zoneWatchWorkflowId(zone)))) missing.push('watch');
+    if (hasSpotPool({ workers }) && !(await isRunning(await temporal(), spotWatchWorkflowId(zone))))
+      missing.push('spot watch');
   } catch (error) {
     return {
       missing: [],

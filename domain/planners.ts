@@ -41,6 +41,7 @@ import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/opera
 import { planRotation } from './rotate-keys.ts';
 import { planEtcdMaintenance } from './zone/operations/maintain-etcd.ts';
 import { waveSections } from './zone/operations/replacement-waves.ts';
+import { planReplacementJoins, type JoinsPlan } from './zone/operations/spot-nodes.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -170,8 +171,12 @@ export const planners = {
     );
   },
 
-  NodeJoin: async ({ zone, ...request }: InputOf<'NodeJoin'>, { userData, sources }: PlannerDependencies) => {
+  NodeJoin: async (
+    { zone, ...request }: InputOf<'NodeJoin'>,
+    { userData, sources }: PlannerDependencies,
+  ): Promise<JoinsPlan> => {
     const manifest = await sources.manifest(zone);
+    if (request.interrupted) return planReplacementJoins(manifest, request.interrupted, userData.node);
     return planForApproval(request, () => planJoin(manifest, request, userData.node));
   },
 

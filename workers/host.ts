@@ -155,8 +155,8 @@ async function optionsOf(
     ...options,
     activities: wrap ? wrap(activities) : activities,
     interceptors: { activity: [planStepLoggingInterceptor, ...tracing.activity] },
-    // Each zone's ZoneWatch workflow can permanently occupy one activity slot with its long poll.
-    maxConcurrentActivityTaskExecutions: 20 + MAX_ZONES,
+    // Each zone's ZoneWatch and SpotWatch can permanently occupy one activity slot each with their long polls.
+    maxConcurrentActivityTaskExecutions: 20 + 2 * MAX_ZONES,
   };
 }
 

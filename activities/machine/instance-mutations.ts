@@ -1,4 +1,4 @@
-import { RebootInstancesCommand, StopInstancesCommand } from '@aws-sdk/client-ec2';
+import { RebootInstancesCommand, StopInstancesCommand, TerminateInstancesCommand } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -10,6 +10,15 @@ export const instanceMutations = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>) => ({
     async ({ instanceId }: { readonly instanceId: string }) => {
       const abortSignal = Context.current().cancellationSignal;
       await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: true }), { abortSignal });
+    },
+  ),
+
+  /** Cuts off an unresponsive spot instance, which EC2 cannot stop. */
+  'instance.terminate': asActivity(
+    'terminate the instance',
+    async ({ instanceId }: { readonly instanceId: string }) => {
+      const abortSignal = Context.current().cancellationSignal;
+      await ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }), { abortSignal });
     },
   ),
 

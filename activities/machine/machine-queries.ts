@@ -13,7 +13,12 @@ import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/paginati
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
 import { lostOnlyDirector } from '../../domain/zone/state/control-plane.ts';
 import { truncateDownMachineList } from '../../domain/zone/state/health.ts';
-import { machineNames, manifestKey, resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
+import {
+  machineNames,
+  manifestKey,
+  resourceRefsByStep,
+  type ZoneManifest,
+} from '../../domain/zone/state/manifest.ts';
 import {
   directorsInZoneManifest,
   unhealthyInstanceKeys,
@@ -29,6 +34,8 @@ import { readManifest } from '../cloud/store/manifests.ts';
 import { readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';
+import { reclaimedAmong } from './spot-queries.ts';
+import { spotNodesOf } from '../../domain/zone/operations/spot-nodes.ts';
 
 export interface MachineStatusPollInput {
   readonly bucket: string;
@@ -49,6 +56,20 @@ const CHECK_POLLS = 10;
 const HEARTBEAT_MS = 80_000;
 const UP: readonly unknown[] = ['pending', 'running'];
 
+function watchedMachines(manifest: ZoneManifest) {
+  const refs = resourceRefsByStep(manifest.made);
+  return machineNames(manifest).flatMap((machine) => {
+    const id = refs.get(instanceStep(machine))?.id;
+    // Skip hosts (non-EC2 machines): zonewright can neither stop nor replace them.
+    if (isExternalHostId(id)) return [];
+    if (id !== undefined) return [{ machine, instanceId: id }];
+    // A machine's data volume outlives its instance, so a volume alone means the machine is awaiting a replacement.
+    return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
+      ? [{ machine, instanceId: machine, state: NO_INSTANCE_STATE }]
+      : [];
+  });
+}
+
 export const machineQueries = (
   { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -60,23 +81,20 @@ export const machineQueries = (
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
     if (stored === undefined) return { active: false, machines: 0, off: [] };
     const { manifest } = stored;
-    const refs = resourceRefsByStep(manifest.made);
-    const machines = machineNames(manifest).flatMap((machine) => {
-      const id = refs.get(instanceStep(machine))?.id;
-      // Skip hosts (non-EC2 machines): zonewright can neither stop nor replace them.
-      if (isExternalHostId(id)) return [];
-      if (id !== undefined) return [{ machine, instanceId: id }];
-      // A machine's data volume outlives its instance, so a volume alone means the machine is awaiting a replacement.
-      return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
-        ? [{ machine, instanceId: machine, state: NO_INSTANCE_STATE }]
-        : [];
-    });
+    const machines = watchedMachines(manifest);
     const states = await statesOf(
       ec2,
       machines.map(({ instanceId }) => instanceId),
       abortSignal,
     );
-    const observed = machines.map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
+    // The spot watch replaces these.
+    const downSpotNodes = spotNodesOf(manifest).filter(
+      ({ instanceId }) => !UP.includes(states.get(instanceId)),
+    );
+    const reclaimed = await reclaimedAmong(ec2, downSpotNodes, abortSignal);
+    const observed = machines
+      .filter(({ instanceId }) => !reclaimed.includes(instanceId))
+      .map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
     const running = observed.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
     const mayRestore = manifest.spec.selfReplace?.restore === true && running.length < observed.length;
     const lostDirector = mayRestore
@@ -88,7 +106,7 @@ export const machineQueries = (
       createdAt: manifest.createdAt,
       machines: machines.length,
       off: truncateDownMachineList(observed.filter(({ state }) => !UP.includes(state))),
-      names: Object.fromEntries(machines.map(({ instanceId, machine }) => [instanceId, machine])),
+      names: Object.fromEntries(observed.map(({ instanceId, machine }) => [instanceId, machine])),
       directors: directorsInZoneManifest(manifest),
       impaired: truncateDownMachineList((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };

@@ -18,6 +18,11 @@ import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
+import {
+  hasSpotPool,
+  SPOT_WATCH_WORKFLOW_TYPE,
+  spotWatchStartOptions,
+} from '../../domain/zone/operations/spot.ts';
 
 export interface RestoredZoneAutomation {
   /** True if the zone's ZoneWatch workflow was restarted. */
@@ -67,6 +72,10 @@ export const adoptionMutations = (
     },
   ),
 
+  'zone.spotWatched': asActivity('start the spot watch', ({ zone }: { readonly zone: string }) =>
+    startSpotWatch(temporal, zone),
+  ),
+
   /**
    * Recreates the zone's ZoneWatch workflow and schedules from the zone store. Existing schedules are kept. A running
    * ZoneWatch is replaced, because it might come from a restored Temporal database and have outdated settings.
@@ -88,6 +97,7 @@ export const adoptionMutations = (
         await assertMayMutate('StartWorkflowExecution');
         await temporal.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
       }
+      if (hasSpotPool(manifest.spec)) await startSpotWatch(temporal, zone);
       const schedules: string[] = [];
       const warn = ({ message }: Error): void => Context.current().log.warn(message);
       for (const stored of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
@@ -103,3 +113,8 @@ export const adoptionMutations = (
     },
   ),
 });
+
+async function startSpotWatch(temporal: Client, zone: string): Promise<void> {
+  await assertMayMutate('StartWorkflowExecution');
+  await temporal.workflow.start(SPOT_WATCH_WORKFLOW_TYPE, spotWatchStartOptions(zone));
+}

@@ -5,6 +5,7 @@
 import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
 import type { LockRequest, OperationLiveness } from './leases.ts';
+import { isForSpotInterruption } from '../zone/operations/spot.ts';
 
 export const MAKE_WAY_REASON = 'urgent work needs the zone lock';
 
@@ -26,6 +27,7 @@ export type UrgentWaits = typeof URGENT_WAITS;
 export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgent' | 'interrupts'> {
   // The machine that a zone watch sees down may have been stopped by the holder.
   if ('onlyOff' in input && input.onlyOff === true) return { urgent: true, interrupts: 'idle' };
+  if (isForSpotInterruption(input)) return { urgent: true, interrupts: 'idle' };
   if ('urgent' in input && input.urgent === true) return { urgent: true, interrupts: 'any' };
   if (type === 'NodeReplace') return { urgent: true };
   return RESTORE_TYPES.includes(type) ? { urgent: true, interrupts: 'any' } : {};

@@ -5,6 +5,7 @@ import { labelChangesSchema } from '../zone/operations/label.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
+import { SPOT_BATCH_SIZE } from '../zone/operations/spot.ts';
 
 /** How long a drain may take before the user is asked what to do. */
 export const drainDeadlineMs = z
@@ -23,6 +24,8 @@ const removalInput = zoneOperationInput.extend({
     .optional(),
   force: z.boolean().default(false),
   drainDeadlineMs,
+  /** When EC2 reclaims this spot instance. The drain then asks no question. */
+  terminatesAt: z.iso.datetime().optional(),
 });
 /** The index of the worker node's pool in the zone file. */
 const pool = z.number().int().min(0).optional();
@@ -33,7 +36,7 @@ export const nodeOperations = {
       'Join a machine to a zone: launch it, set up its certificates, routes and etcd member, check its health, make it schedulable',
     conflicts: 'zone',
     again: 'refused',
-    startedBy: ['person'],
+    startedBy: ['person', 'watch'],
     approval: true,
     onFailure: 'roll-back',
     alsoDoneBy: ['NodeReplace'],
@@ -57,13 +60,19 @@ export const nodeOperations = {
       pool,
       /** Set for a host that is not an EC2 instance. */
       host: externalHostSchema.optional(),
+      /** Joins a replacement for each of these spot nodes, instead of `machine`. */
+      interrupted: z
+        .array(z.strictObject({ machine: z.string(), instanceId: z.string() }))
+        .min(1)
+        .max(SPOT_BATCH_SIZE)
+        .optional(),
     }),
   },
   NodeRemove: {
     summary: 'Remove a node from a zone: drain, etcd member, node object, machine',
     conflicts: 'zone',
     again: 'refused',
-    startedBy: ['person'],
+    startedBy: ['person', 'watch'],
     approval: true,
     onFailure: 'keep',
     alsoDoneBy: ['NodeReplace'],

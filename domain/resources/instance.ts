@@ -51,6 +51,7 @@ export const instance = defineResourceKind({
   actions: [
     'ec2:DescribeInstances',
     'ec2:DescribeInstanceStatus',
+    'ec2:DescribeSpotInstanceRequests',
     'ec2:DescribeImages',
     'ec2:RunInstances',
     'ec2:ModifyInstanceAttribute',

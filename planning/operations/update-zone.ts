@@ -228,7 +228,7 @@ function requestOf(
         ...lines,
         ...settingsPlanLines(manifest, wanted, plan.settings),
       ]);
-  const isDone = hasNoResourceChanges && isEqualJson(manifest.spec, wanted.spec);
+  const isDone = hasNoResourceChanges && !wanted.missing?.length && isEqualJson(manifest.spec, wanted.spec);
   return {
     type: 'UpdateZone',
     id: `update-${zone}`,

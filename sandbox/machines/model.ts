@@ -60,6 +60,8 @@ export interface InstanceMetadata {
   readonly tags: Readonly<Record<string, string>>;
   /** Whether the metadata service exposes the instance's tags (InstanceMetadataTags=enabled). */
   readonly tagsInMetadata: boolean;
+  /** Set for a spot instance. `reclaimedAt` is the time in its interruption notice, if it has one. */
+  readonly spot?: { readonly reclaimedAt: number | undefined };
   readonly instanceProfile?: { readonly arn: string; readonly id: string; readonly roleName: string };
 }
 

@@ -504,6 +504,17 @@ test('a schedule runs without a proof or a second person, but only as the zone s
   assert.match(await failure(trigger('backup-zone03')), /manifest/, 'it gets as far as the missing zone');
 });
 
+test('a client cannot claim a spot interruption', async () => {
+  const input = {
+    ...common,
+    zone: 'zone03',
+    actor: 'watch:zone03',
+    machine: 'worker-0',
+    terminatesAt: new Date().toISOString(),
+  };
+  assert.match(await failure(start('NodeRemove', input)), /only the spot watch may set/);
+});
+
 test('a zone watch replaces machines only if the zone store has it, and its doubts need an approver', async () => {
   const watch = (workflowId: string, more: object = {}) =>
     start('ZoneWatch', { ...common, zone: 'zone03', ...more }, { workflowId, taskQueue: TOYS });

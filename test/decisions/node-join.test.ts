@@ -107,3 +107,30 @@ decisionTable({ type: 'NodeJoin', world, input: { role: 'director', machine: 'di
   },
   { when: 'it is aborted while the etcd member catches up', aborted: 'apiserver.ready', then: 'Aborted' },
 ]);
+
+const spot = activeZone({ workers: [{ instanceType: 't3.medium', count: 2, spot: true }] });
+const interrupted = ['worker-0', 'worker-1'].map((machine) => ({
+  machine,
+  instanceId: spot.idOf(`machines/${machine}/instance`),
+}));
+
+decisionTable(
+  {
+    type: 'NodeJoin',
+    world: spot,
+    input: { role: 'worker', machine: 'worker-0', interrupted, actor: 'watch:zone03' },
+  },
+  [
+    {
+      when: 'two spot nodes are interrupted',
+      then: 'done',
+      left: ['worker-2', 'worker-3'].flatMap((name) => PARTS.map((step) => step.replace('worker-1', name))),
+    },
+    {
+      when: 'another operation has replaced the spot node',
+      input: { interrupted: [{ machine: 'worker-0', instanceId: 'i-0' }] },
+      then: 'Conflict',
+      changes: [],
+    },
+  ],
+);

@@ -1,4 +1,4 @@
-import { fails } from './cloud.ts';
+import { fails, inSequence } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
@@ -92,6 +92,27 @@ decisionTable({ type: 'NodeReplace', world, input }, [
     then: 'Leftover',
     left: PARTS,
     gone: 'some',
+  },
+]);
+
+const spot = activeZone({ workers: [{ instanceType: 't3.medium', count: 1, spot: true }] });
+const hung = reportedUnresponsiveBy('Kubernetes', 'border');
+
+decisionTable({ type: 'NodeReplace', world: spot, input }, [
+  {
+    when: 'an unresponsive machine is a spot instance, which cannot be stopped',
+    input: hung.input,
+    answers: {
+      ...hung.answers,
+      'instance.switch-off': fails('CloudRefused'),
+      'instance.look': inSequence(
+        () => ({ state: 'running' }),
+        () => ({ state: 'terminated' }),
+      ),
+    },
+    then: 'done',
+    left: PARTS,
+    gone: spot.stepsBelow(OLD),
   },
 ]);
 

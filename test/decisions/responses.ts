@@ -166,6 +166,8 @@ export const defaultResponses: Responses = {
   'schedules.remove': nothing,
   'retention.set': nothing,
   'zone.carryOver': nothing,
+  'zone.spotWatched': () => undefined,
+  'instance.terminate': () => undefined,
   'zone.revive': () => ({ watched: false, schedules: [] }),
   'zone.wiped': ({ zone, environment }, world) => {
     const left = world.left({ zone, environment }).map(({ id }) => id);

@@ -23,6 +23,7 @@ export interface Machine {
   readonly id: string;
   readonly interfaceId: string;
   readonly subnetId?: string | undefined;
+  readonly isSpot?: boolean;
   readonly privateIp: string;
   readonly publicIp: string | undefined;
 }
@@ -39,19 +40,29 @@ export async function machinesOf(zone: string, named = '*'): Promise<Map<string,
   );
   const instances = reservations.flatMap(({ Instances = [] }) => Instances);
   return new Map(
-    instances.map(({ InstanceId = '', NetworkInterfaces, PrivateIpAddress = '', PublicIpAddress, Tags }) => {
-      const step = Tags?.find(({ Key }) => Key === 'zonewright:step')?.Value ?? '';
-      return [
-        step.split('/')[1] ?? '',
-        {
-          id: InstanceId,
-          interfaceId: NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
-          subnetId: NetworkInterfaces?.[0]?.SubnetId,
-          privateIp: PrivateIpAddress,
-          publicIp: PublicIpAddress,
-        },
-      ];
-    }),
+    instances.map(
+      ({
+        InstanceId = '',
+        NetworkInterfaces,
+        PrivateIpAddress = '',
+        PublicIpAddress,
+        Tags,
+        InstanceLifecycle,
+      }) => {
+        const step = Tags?.find(({ Key }) => Key === 'zonewright:step')?.Value ?? '';
+        return [
+          step.split('/')[1] ?? '',
+          {
+            id: InstanceId,
+            interfaceId: NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
+            subnetId: NetworkInterfaces?.[0]?.SubnetId,
+            isSpot: InstanceLifecycle === 'spot',
+            privateIp: PrivateIpAddress,
+            publicIp: PublicIpAddress,
+          },
+        ];
+      },
+    ),
   );
 }
 

@@ -31,8 +31,10 @@ export interface NodeJoinResult {
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'NodeJoin', input);
-    await obtainPlanApproval(operation, plan.hash, `join ${plan.machine.name} to ${plan.domain}`);
-    return joinMachine(operation, input, plan);
+    const joins = [plan, ...(plan.others ?? [])];
+    const names = joins.map(({ machine }) => machine.name).join(', ');
+    await obtainPlanApproval(operation, plan.hash, `join ${names} to ${plan.domain}`);
+    return joins.length > 1 ? joinTogether(operation, input, joins) : joinMachine(operation, input, plan);
   });
 
 /** Joins one machine to the zone according to an approved plan. Used by NodeJoin and for replacement machines. */
@@ -71,4 +73,27 @@ export async function joinMachine(
       };
     },
   );
+}
+
+/** Joins several worker nodes, or none if one fails. The result describes the first. */
+async function joinTogether(
+  operation: Operation,
+  place: { readonly zone: string; readonly bucket: string },
+  joins: readonly JoinPlan[],
+): Promise<NodeJoinResult> {
+  const steps = joins.flatMap((join) => join.steps);
+  const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
+  await waitForApiServer(operation, place.zone);
+  return joinMachinesWithHealthCheck(operation, place, { steps, refs }, async (created) => {
+    await operation.runConcurrently(
+      ...joins.map((join) => () => checkWorkerNodeHealth(operation, join, created)),
+    );
+    const { name: machine, privateIp } = joins[0]!.machine;
+    return {
+      zone: place.zone,
+      machine,
+      privateIp,
+      instanceId: requireOutput(created, instanceStep(machine)),
+    };
+  });
 }

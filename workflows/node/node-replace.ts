@@ -28,6 +28,7 @@ import {
   type StateOfMachineToRemove,
   type NodeRemoveResult,
 } from './remove-machine.ts';
+import { isSpotPoolInstance } from '../../domain/zone/operations/spot-nodes.ts';
 
 export interface NodeReplaceResult {
   readonly zone: string;
@@ -46,7 +47,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     if (plan.inSlot || isUnresponsive) await checkQuorumIfDirector(operation, remove, before);
     await obtainPlanApproval(operation, hash, replacementText(plan, before));
     if (isUnresponsive) {
-      await stopMachine(operation, remove);
+      await (before.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
       before = { ...before, alive: false };
     }
     if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
@@ -101,6 +102,15 @@ async function stopMachine(
   );
   await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what: `${machine} to stop` });
 }
+
+/** EC2 cannot stop a one-time spot instance. */
+const terminateMachine = (
+  operation: Operation,
+  { instanceId, machine }: ReplacePlan['remove'],
+): Promise<void> =>
+  operation.passCommitPoint(`${machine} is terminated`, () =>
+    operation.mutate['instance.terminate']({ instanceId }, `terminating ${machine}`),
+  );
 
 /** Throws `Declined` if the machine is running, but the request was to replace it only while it is down. */
 function refuseIfRunning(

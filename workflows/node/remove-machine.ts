@@ -227,6 +227,7 @@ async function emptyNode(
   await applyPlan(operation, drainSteps(plan).leave);
   if (terminatesAt !== undefined) {
     if (alive) await drainBeforeTermination(operation, { ...plan, ...seen }, terminatesAt);
+    await handOverServices(operation, { ...plan, ...seen }, terminatesAt);
     return seen.services.length === 0 ? undefined : counts;
   }
   const end = alive ? await drainNode(operation, { ...plan, ...seen }, drainDeadlineMs) : 'dead';

@@ -32,6 +32,7 @@ import {
 } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
 import type { OperationStatus } from './status.ts';
+import { isForSpotInterruption } from '../../domain/zone/operations/spot.ts';
 
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';
@@ -112,6 +113,7 @@ export class Authorization {
     if (!policy) return;
     const { parent, cronSchedule, retryPolicy } = workflowInfo();
     const { actor } = this.#input;
+    if (isForSpotInterruption(this.#input)) return this.#verifySpotInterruption();
     if (parent !== undefined) return isStartedByZoneWatch(actor) ? this.#verifyZoneWatch() : undefined;
     // Temporal would start such a workflow again with its input, which after continue-as-new counts as approved.
     if (cronSchedule || retryPolicy)
@@ -178,6 +180,13 @@ export class Authorization {
     const options = { ...CHECK_ACTIVITY_OPTIONS, summary: `checking schedule ${id}` };
     if (!(await scheduleReadOnlyActivity['schedule.matches'](start, options)))
       throw refuseStart(`the zone store has no schedule "${id}" that starts this operation with this input`);
+    this.#status.setActors({ verified: true });
+  }
+
+  /** SpotInterruption is the only workflow that gives a child such an input, and it has checked the notice with EC2. */
+  #verifySpotInterruption(): void {
+    if (workflowInfo().parent === undefined)
+      throw refuseStart('only the spot watch may set "interrupted" or "terminatesAt"');
     this.#status.setActors({ verified: true });
   }
 

@@ -38,6 +38,7 @@ import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest
 import { createManifestWriter } from '../manifest/manifest.ts';
 import { applyResources } from '../manifest/apply-resources.ts';
 import { applyBackupsChange } from '../manifest/backup-settings.ts';
+import { hasSpotPool } from '../../domain/zone/operations/spot.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;
@@ -109,6 +110,10 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
       ),
     );
   }
+  if (hasSpotPool(input.spec))
+    await operation.passCommitPoint(`${zone} is active`, () =>
+      operation.mutateNonCancellable['zone.spotWatched']({ zone }, 'starting the spot watch'),
+    );
   if (backups !== undefined && input.deferBackups === undefined)
     await operation.passCommitPoint(`${zone} is active`, () =>
       applyBackupsChange(operation, plan, { after: backups }),

@@ -50,6 +50,7 @@ import {
 import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
 import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
+import { hasSpotPool } from '../../domain/zone/operations/spot.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -276,6 +277,8 @@ async function changeInPlace(
     );
   if (outline.changesSettings) await startSettingsUpdate(operation, input);
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
+  if (hasSpotPool(input.spec))
+    await operation.mutate['zone.spotWatched']({ zone }, 'starting the spot watch');
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =

@@ -29,10 +29,12 @@ const watchInput = autoReplaceRulesSchema.extend({
 });
 export type ZoneWatchState = z.output<typeof watchInput>;
 
-/** Parses ZoneWatch's input. Throws an `ApplicationFailure` if it is invalid; other errors would be retried forever. */
-export function parseZoneWatchState(raw: unknown): ZoneWatchState {
+export const parseZoneWatchState = (raw: unknown): ZoneWatchState => parseWatchInput(watchInput, raw);
+
+/** Parses a watch's input. Throws an `ApplicationFailure` if it is invalid; other errors would be retried forever. */
+export function parseWatchInput<S extends z.ZodType>(schema: S, raw: unknown): z.output<S> {
   try {
-    return parse(watchInput, raw, 'the input of ZoneWatch');
+    return parse(schema, raw, `the input of ${workflowInfo().workflowType}`);
   } catch (error) {
     if (!(error instanceof InvalidInput)) throw error;
     throw ApplicationFailure.nonRetryable(error.message, error.type);

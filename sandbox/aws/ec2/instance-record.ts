@@ -44,6 +44,8 @@ export interface InstanceRecord {
   lastConsole?: string;
   /** The network link is down: the instance is running but fails its status checks. */
   isCutOff?: boolean;
+  /** When EC2 terminates this spot instance, once it has given notice. */
+  reclaimedAt?: number;
   terminatedAt?: number;
 }
 

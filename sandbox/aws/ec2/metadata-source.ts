@@ -68,6 +68,7 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
       userDataOf(world, id),
       this.#profile(instance),
     ]);
+    const { isSpot, reclaimedAt } = world.instances.get(id) ?? {};
     const publicIp = xmlText(instance, 'ipAddress');
     const tags = xmlItems(instance, 'tagSet').map((tag) => [
       xmlText(tag, 'key') ?? '',
@@ -91,6 +92,7 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
       securityGroupNames: xmlItems(nic, 'groupSet').map((group) => xmlText(group, 'groupName') ?? ''),
       tags: Object.fromEntries(tags) as Record<string, string>,
       tagsInMetadata: xmlText(instance, 'metadataOptions', 'instanceMetadataTags') === 'enabled',
+      ...(isSpot && { spot: { reclaimedAt } }),
       ...(publicIp === undefined ? {} : { publicIp }),
       ...(userData === undefined ? {} : { userData }),
       ...(profile === undefined ? {} : { instanceProfile: profile }),

@@ -9,6 +9,7 @@ import { readMessageBody } from './forwarding.ts';
 import type { InventoryItem } from './inventory.ts';
 import type { Quotas } from './profiles.ts';
 import { capacitySchema, type Capacity } from '../ec2/capacity.ts';
+import { interruptionSchema, type Interruption } from '../rules/spot-interruptions.ts';
 
 export interface ProxyControlApiDependencies {
   readonly log: CallLog;
@@ -22,6 +23,7 @@ export interface ProxyControlApiDependencies {
   readonly computer: string;
   /** Sets an instance's network link up or down. */
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
+  readonly interrupt: (interruption: Interruption) => void;
   readonly bootHost: (host: z.output<typeof nonEc2HostSchema>) => Promise<{ readonly id: string }>;
   readonly removeHosts: () => Promise<void>;
   readonly hollow: UnbootedInstanceApi;
@@ -74,6 +76,10 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'POST /_sandbox/links': async ({ setLink }, request) => {
     const { instances, up } = linksSchema.parse(JSON.parse((await readMessageBody(request)).toString()));
     for (const id of instances) await setLink(id, up);
+    return { ok: true };
+  },
+  'POST /_sandbox/interruptions': async ({ interrupt }, request) => {
+    interrupt(interruptionSchema.parse(JSON.parse((await readMessageBody(request)).toString())));
     return { ok: true };
   },
   'POST /_sandbox/hosts': async ({ bootHost }, request) =>

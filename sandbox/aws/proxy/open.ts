@@ -31,6 +31,7 @@ import { AwsProxyServer } from './server.ts';
 import { EventualConsistencySimulator } from './stale-reads.ts';
 import type { SimulatedAccount } from './world.ts';
 import { xmlItems, xmlText } from './xml.ts';
+import { interruptSpotInstances } from '../rules/spot-interruptions.ts';
 
 export interface AwsProxyOptions {
   readonly home: string;
@@ -89,6 +90,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
     inventory: () => listAllResources(world, server),
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
+    interrupt: (interruption) => interruptSpotInstances(world, interruption),
     bootHost: (host) => bootNonEc2Host(world, home, host),
     hollow: createUnbootedInstanceApi(world, metadata),
     removeHosts: () => removeNonEc2Hosts(world),

@@ -29,6 +29,7 @@ import { subnetEmulation } from './subnets.ts';
 import { ebsVolumeEmulation } from './volumes.ts';
 import { vpcEndpointEmulation } from './vpc-endpoints.ts';
 import { vpcConnectionEmulation } from './vpc-connections.ts';
+import { spotRequestEmulation } from './spot-interruptions.ts';
 
 export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorMiddleware[] => [
   apiThrottlingEmulation(world),
@@ -42,6 +43,7 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   instanceProfileEmulation(world),
   runInstancesEmulation(world),
   describeInstancesEmulation(world),
+  spotRequestEmulation(world),
   instanceStateEmulation(world),
   instanceAttributeEmulation(world),
   consoleOutputEmulation(world),

@@ -56,7 +56,7 @@ function metaData(
     iam: facts.instanceProfile && iam(facts.instanceProfile, credentials),
     'instance-action': 'none',
     'instance-id': facts.instanceId,
-    'instance-life-cycle': 'on-demand',
+    'instance-life-cycle': facts.spot ? 'spot' : 'on-demand',
     'instance-type': facts.instanceType,
     'local-hostname': facts.hostname,
     'local-ipv4': facts.privateIp,
@@ -66,8 +66,15 @@ function metaData(
     'public-ipv4': facts.publicIp,
     'security-groups': facts.securityGroupNames.join('\n'),
     services: { domain: 'amazonaws.com', partition: 'aws' },
+    spot: interruptionNotice(facts),
     tags: facts.tagsInMetadata ? { instance: facts.tags } : undefined,
   };
+}
+
+function interruptionNotice({ spot }: InstanceMetadata): MetadataFolder | undefined {
+  if (spot?.reclaimedAt === undefined) return undefined;
+  const time = timestamp(new Date(spot.reclaimedAt));
+  return { 'instance-action': JSON.stringify({ action: 'terminate', time }), 'termination-time': time };
 }
 
 function networkInterface(facts: InstanceMetadata): MetadataFolder {

@@ -46,6 +46,11 @@ export class AwsProxyControl {
     await this.#send('POST', 'links', { instances, up });
   }
 
+  /** Gives spot instances notice, and terminates them after `seconds` (default: two minutes). */
+  async interrupt(instances: readonly string[], seconds?: number): Promise<void> {
+    await this.#send('POST', 'interruptions', { instances, seconds });
+  }
+
   /** Boots a plain Debian host at an address outside the VPC, routed through one of the VPC's network interfaces. */
   async bootHost(interfaceId: string, address: string): Promise<void> {
     await this.#send('POST', 'hosts', { interfaceId, address });

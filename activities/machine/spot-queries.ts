@@ -1,0 +1,140 @@
+/**
+ * Finds the spot nodes that EC2 is about to reclaim, or has reclaimed. The notice is read from the status of the spot
+ * request, which needs no agent on the node and cannot be forged by one.
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/spot-request-status.html
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  paginateDescribeInstances,
+  paginateDescribeSpotInstanceRequests,
+  type EC2Client,
+} from '@aws-sdk/client-ec2';
+import { Context } from '@temporalio/activity';
+import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
+import { spotNodesOf } from '../../domain/zone/operations/spot-nodes.ts';
+import {
+  hasSpotPool,
+  SPOT_NOTICE_MS,
+  type InterruptedNode,
+  type SpotNode,
+} from '../../domain/zone/operations/spot.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { readManifest } from '../cloud/store/manifests.ts';
+import { temporalNow } from '../runtime/clock.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+
+interface SpotPollInput {
+  readonly zone: string;
+  /** The instances whose interruption is being handled. */
+  readonly known: readonly string[];
+  readonly limitMs: number;
+}
+
+/** Time between reads of the notices, in poll intervals: 5 s by default, as AWS recommends. */
+const NOTICE_POLLS = 2.5;
+/** Unless the notices change, only every fourth round reads the manifest and the instances. */
+const FULL_CHECK_ROUNDS = 4;
+
+const idsOf = (nodes: readonly SpotNode[]): string[] => nodes.map(({ instanceId }) => instanceId);
+
+export const spotQueries = (
+  { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
+  { bucket, pollMs }: Pick<ActivitySettings, 'bucket' | 'pollMs'>,
+) => {
+  const readZone = async (zone: string, signal: AbortSignal) => {
+    const { manifest } = (await readManifest(s3, { bucket, key: manifestKey(zone) }, signal)) ?? {};
+    if (manifest?.state !== 'active') return { active: false, environment: '', nodes: [] };
+    const nodes = spotNodesOf(manifest);
+    return {
+      active: nodes.length > 0 || hasSpotPool(manifest.spec),
+      environment: manifest.environment,
+      nodes,
+    };
+  };
+  return {
+    /** Polls until another node is interrupted, the zone has nothing left to watch, or `limitMs` has passed. */
+    'spot.watch': asActivity('watch the spot nodes', async ({ zone, known, limitMs }: SpotPollInput) => {
+      const signal = Context.current().cancellationSignal;
+      const end = Date.now() + limitMs;
+      for (let round = 0, before = ''; ; round++) {
+        const notices = await readNotices(ec2, signal);
+        const current = [...notices.keys()].join();
+        if (current !== before || round % FULL_CHECK_ROUNDS === 0) {
+          const { active, nodes } = await readZone(zone, signal);
+          const others = nodes.filter(({ instanceId }) => !known.includes(instanceId));
+          const found = idsOf(await interruptedAmong(ec2, others, notices, signal));
+          if (!active || found.length > 0 || Date.now() >= end)
+            return { active, found, known: idsOf(nodes).filter((id) => known.includes(id)) };
+        }
+        before = current;
+        await sleep(NOTICE_POLLS * pollMs, undefined, { signal });
+      }
+    }),
+
+    /** Returns which of these instances are still spot nodes of the zone, and which of those are interrupted. */
+    'spot.look': asActivity(
+      'check the spot nodes',
+      async ({ zone, instanceIds }: { readonly zone: string; readonly instanceIds: readonly string[] }) => {
+        const signal = Context.current().cancellationSignal;
+        const [{ environment, nodes }, notices] = await Promise.all([
+          readZone(zone, signal),
+          readNotices(ec2, signal),
+        ]);
+        const wanted = nodes.filter(({ instanceId }) => instanceIds.includes(instanceId));
+        const interrupted = await interruptedAmong(ec2, wanted, notices, signal);
+        return { environment, bucket, remaining: idsOf(wanted), interrupted };
+      },
+    ),
+  };
+};
+
+/** The time of termination, by instance id. */
+type Notices = ReadonlyMap<string, number>;
+
+/** Reads the notices of the whole account, which takes one request however large the zone is. */
+async function readNotices(client: EC2Client, abortSignal: AbortSignal): Promise<Notices> {
+  const Filters = [{ Name: 'status-code', Values: ['marked-for-termination'] }];
+  const pages = paginateDescribeSpotInstanceRequests({ client }, { Filters }, { abortSignal });
+  const requests = await collectPages(pages, (page) => page.SpotInstanceRequests);
+  return new Map(
+    requests.map(({ InstanceId = '', Status }) => [
+      InstanceId,
+      (Status?.UpdateTime?.getTime() ?? temporalNow()) + SPOT_NOTICE_MS,
+    ]),
+  );
+}
+
+async function interruptedAmong(
+  ec2: EC2Client,
+  nodes: readonly SpotNode[],
+  notices: Notices,
+  signal: AbortSignal,
+): Promise<InterruptedNode[]> {
+  const reclaimed = await reclaimedAmong(ec2, nodes, signal);
+  return nodes.flatMap((node) => {
+    const at = reclaimed.includes(node.instanceId) ? temporalNow() : notices.get(node.instanceId);
+    return at === undefined ? [] : [{ ...node, terminatesAt: new Date(at).toISOString() }];
+  });
+}
+
+/** Returns the ids of the instances that EC2 has reclaimed, or terminated so long ago that it no longer lists them. */
+export async function reclaimedAmong(
+  client: EC2Client,
+  nodes: readonly SpotNode[],
+  abortSignal: AbortSignal,
+): Promise<string[]> {
+  const answers = chunksOf(idsOf(nodes), MAX_FILTER_VALUES).map((Values) =>
+    collectPages(
+      paginateDescribeInstances({ client }, { Filters: [{ Name: 'instance-id', Values }] }, { abortSignal }),
+      (page) => page.Reservations,
+    ),
+  );
+  const others = (await Promise.all(answers))
+    .flat()
+    .flatMap(({ Instances = [] }) => Instances)
+    .filter(({ StateReason }) => StateReason?.Code !== 'Server.SpotInstanceTermination')
+    .map(({ InstanceId }) => InstanceId);
+  return idsOf(nodes).filter((id) => !others.includes(id));
+}

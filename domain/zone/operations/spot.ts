@@ -1,0 +1,42 @@
+/** What the SpotWatch and SpotInterruption workflows share with their activities and clients. */
+import { MINUTE } from '../../durations.ts';
+import { TASK_QUEUES } from '../../queues.ts';
+import type { ZoneSpec } from '../spec/spec.ts';
+
+/** How long before it reclaims a spot instance EC2 gives notice. */
+export const SPOT_NOTICE_MS = 2 * MINUTE;
+
+/** How many replacements join together. */
+export const SPOT_BATCH_SIZE = 8;
+
+/** A worker node of a spot pool. */
+export interface SpotNode {
+  readonly machine: string;
+  readonly instanceId: string;
+  /** Its replacement takes over its data volume, and so cannot start before it is gone. */
+  readonly hasDataVolume: boolean;
+}
+
+export interface InterruptedNode extends SpotNode {
+  /** When EC2 terminates the instance, or when it was found terminated, ISO 8601. */
+  readonly terminatesAt: string;
+}
+
+export const hasSpotPool = ({ workers }: Pick<ZoneSpec, 'workers'>): boolean =>
+  workers.some(({ spot }) => spot);
+
+/** True for the input of an operation that SpotInterruption starts. */
+export const isForSpotInterruption = (input: object): boolean =>
+  'interrupted' in input || 'terminatesAt' in input;
+
+export const SPOT_WATCH_WORKFLOW_TYPE = 'SpotWatch';
+export const spotWatchWorkflowId = (zone: string): string => `spot-watch-${zone}`;
+
+/** A running watch is kept, because it knows which interruptions are being handled. */
+export const spotWatchStartOptions = (zone: string) => ({
+  taskQueue: TASK_QUEUES.workflows,
+  workflowId: spotWatchWorkflowId(zone),
+  workflowIdConflictPolicy: 'USE_EXISTING' as const,
+  staticSummary: `Replace spot nodes of ${zone} that EC2 reclaims`,
+  args: [{ zone }],
+});

@@ -1,0 +1,122 @@
+/**
+ * SpotInterruption: replaces spot nodes that EC2 is about to reclaim, or has reclaimed.
+ *
+ * 1. Check the interruptions with EC2, because any Temporal client can start this workflow.
+ * 2. Drain the nodes, without the zone lock. No undo.
+ * 3. Meanwhile, join their replacements in one NodeJoin.
+ * 4. Remove each old node with NodeRemove. A node with a data volume gets a NodeReplace instead of 3 and 4.
+ *
+ * The operations are separate so that the lock is free for the next join while a node drains. Those that fail are repeated.
+ */
+import {
+  continueAsNew,
+  executeChild,
+  ParentClosePolicy,
+  sleep,
+  upsertSearchAttributes,
+} from '@temporalio/workflow';
+import { z } from 'zod';
+import { HOUR } from '../../domain/durations.ts';
+import type { StartInput } from '../../domain/operations.ts';
+import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { SPOT_BATCH_SIZE, type InterruptedNode } from '../../domain/zone/operations/spot.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { activityFailureReason } from '../zone/watch-checks.ts';
+import { parseWatchInput } from '../zone/watch-state.ts';
+import { drainInterruptedNode, type SpotZone } from './spot-drain.ts';
+
+const inputSchema = z.strictObject({
+  zone: z.string().min(1),
+  instanceIds: z.array(z.string()).max(SPOT_BATCH_SIZE),
+  /** This and `round` are carried over from the previous run: the instances whose replacement has joined. */
+  replaced: z.array(z.string()).default([]),
+  round: z.number().int().min(0).default(0),
+});
+type Progress = z.output<typeof inputSchema>;
+
+export async function spotInterruption(raw: unknown): Promise<void> {
+  const progress = parseWatchInput(inputSchema, raw);
+  const { zone } = progress;
+  upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [zone] });
+  const { environment, bucket, interrupted } = await look(progress);
+  const place = { zone, environment, bucket };
+  const drains = new Map(interrupted.map((node) => [node, drainInterruptedNode(place, node)]));
+  for (let nodes = interrupted; nodes.length > 0;) {
+    await joinReplacements(place, nodes, progress);
+    const removable = nodes.filter(
+      (node) => node.hasDataVolume || progress.replaced.includes(node.instanceId),
+    );
+    await Promise.all(removable.map((node) => drains.get(node)!.then(() => remove(place, node))));
+    const { remaining } = await look(progress);
+    nodes = nodes.filter(({ instanceId }) => remaining.includes(instanceId));
+    if (nodes.length > 0) await sleep(Math.min(HOUR, 5_000 * 3 ** progress.round++));
+    if (nodes.length > 0 && isHistoryLong()) await continueAsNew(progress);
+  }
+}
+
+/** Outlasts expired credentials and a wrong IAM policy, because the watch does not report these nodes again. */
+async function look(progress: Progress) {
+  const { zone, instanceIds } = progress;
+  for (;;) {
+    const options = { ...STATE_WRITE_ACTIVITY_OPTIONS, summary: 'checking the interrupted nodes' };
+    const seen = await scheduleReadOnlyActivity['spot.look']({ zone, instanceIds }, options).catch(
+      activityFailureReason,
+    );
+    if (typeof seen !== 'string') return seen;
+    await sleep('20 seconds');
+    if (isHistoryLong()) await continueAsNew(progress);
+  }
+}
+
+async function joinReplacements(
+  place: SpotZone,
+  nodes: readonly InterruptedNode[],
+  { replaced, round }: Progress,
+): Promise<void> {
+  const lacking = nodes.filter((node) => !node.hasDataVolume && !replaced.includes(node.instanceId));
+  if (lacking.length === 0) return;
+  // After a failure they join separately, so that one without capacity does not roll back the others.
+  for (const batch of round === 0 ? [lacking] : lacking.map((node) => [node])) {
+    const interrupted = batch.map(({ machine, instanceId }) => ({ machine, instanceId }));
+    const input = {
+      ...commonInput(place, batch),
+      role: 'worker',
+      interrupted,
+      onFailure: 'roll-back',
+    } as const;
+    if (await succeeds('NodeJoin', input)) replaced.push(...batch.map(({ instanceId }) => instanceId));
+  }
+}
+
+function remove(place: SpotZone, node: InterruptedNode): Promise<boolean> {
+  const { instanceId, terminatesAt, hasDataVolume } = node;
+  const input = { ...commonInput(place, [node]), instanceId, terminatesAt, force: true };
+  // A rollback would make the node schedulable again.
+  return hasDataVolume
+    ? succeeds('NodeReplace', input)
+    : succeeds('NodeRemove', { ...input, onFailure: 'keep' });
+}
+
+const commonInput = (place: SpotZone, nodes: readonly InterruptedNode[]) => ({
+  ...place,
+  machine: nodes[0]!.machine,
+  actor: zoneWatchInitiatorName(place.zone),
+  reason: `spot interruption of ${nodes.map(({ machine }) => machine).join(', ')}`,
+  whenHeld: 'wait' as const,
+  questionDeadlineMs: HOUR,
+});
+
+const ID_PREFIXES = { NodeJoin: 'spot-join', NodeRemove: 'spot-remove', NodeReplace: 'spot-replace' };
+
+/** Runs an operation, which records and notifies its own failure. */
+async function succeeds<T extends keyof typeof ID_PREFIXES>(
+  type: T,
+  input: StartInput<T> & ReturnType<typeof commonInput>,
+): Promise<boolean> {
+  const workflowId = `${ID_PREFIXES[type]}-${input.zone}-${input.machine}`;
+  const options = { workflowId, args: [input], parentClosePolicy: ParentClosePolicy.ABANDON };
+  return (await executeChild(type, options).then(() => undefined, activityFailureReason)) === undefined;
+}
