@@ -15,7 +15,8 @@ test(`game day ${seed}`, async (t) => {
     await serve();
     const [day, before] = [new Day(), await inventory()];
     await day.begin();
-    for (const round of drawRounds(day)) await play(day, round);
+    const wanted = new RegExp(process.env.ZONEWRIGHT_ROUNDS ?? '');
+    for (const round of drawRounds(day)) if (wanted.test(Object.values(round).join())) await play(day, round);
     await checkBackupsContinue();
     await complete(day, `zone destroy ${ZONE}`);
     await checkNothingIsLeft(before);

@@ -25,6 +25,12 @@ async function assertReportedRuns(day) {
   const { machines } = await read(`node list ${ZONE} --json`);
   const { director, border, worker } = Object.groupBy(machines, ({ role }) => role);
   assert.deepEqual([director.length, border.length], [3, 2]);
+  assert.ok(worker.length >= 3, `only ${worker.length} worker nodes are left`);
+  const gone = [...day.reclaimed, ...day.outdated];
+  assert.deepEqual(
+    worker.filter(({ instanceId }) => gone.includes(instanceId)),
+    [],
+  );
   const { items } = await read(kubectl('get nodes,pods,secrets -A -o json'));
   const { Node, Pod, Secret } = Object.groupBy(items, ({ kind }) => kind);
   assert.deepEqual(new Set(namesOf(Node)), new Set(worker.map(({ node }) => node)));

@@ -19,9 +19,11 @@ export function record(line) {
   console.log(transcript.at(-1));
 }
 
+const wordsOf = (command) => command.match(/"[^"]*"|\S+/g).map((word) => word.replaceAll('"', ''));
+
 export async function runAs(user, command) {
   record(`zonewright --context ${user} ${command}`);
-  const result = await zonewright(command.split(' '), { env: envOf(user) });
+  const result = await zonewright(wordsOf(command), { env: envOf(user) });
   if (result.code !== 0)
     record(`# exit ${result.code}: ${result.stderr.trim().slice(-900).replaceAll('\n', '\n# ')}`);
   return result;
@@ -35,7 +37,7 @@ export async function mustRun(command) {
 
 /** Runs a command that only reads, and returns its JSON. */
 export async function read(command) {
-  const { stdout, stderr } = await zonewright(command.split(' '), { env: envOf('alice') });
+  const { stdout, stderr } = await zonewright(wordsOf(command), { env: envOf('alice') });
   const document = JSON.parse(stdout || assert.fail(`${command}\n${stderr}`));
   assert.equal(document.error, undefined, `${command}\n${stdout}`);
   return document;

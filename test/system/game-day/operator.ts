@@ -61,6 +61,8 @@ async function nextRepair(day) {
   const givenUp = down.find(({ instanceId }) => instanceId === undefined || instanceId in failed);
   if (givenUp) return { command: `node replace ${ZONE} ${givenUp.machine}` };
   if (down.length > 0) return { waitsFor: down };
+  const reclaimed = machines.filter(({ instanceId }) => day.reclaimed.includes(instanceId));
+  if (reclaimed.length > 0) return { waitsFor: reclaimed };
   const { healthy, layers, warnings } = await read(`zone health ${ZONE} --json`);
   if (!healthy) return { waitsFor: layers };
   if (warnings.some((one) => one.includes('--resume'))) return { command: `pki rotate ${ZONE} --resume` };

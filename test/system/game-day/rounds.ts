@@ -13,10 +13,19 @@ import { complete, settle, start } from './operator.ts';
 export class Day {
   /** The values of the Secrets that must exist. */
   acknowledged = [];
-  zoneFile = new OwnZone(6).file({
+  /** The ids of the instances that EC2 has reclaimed, and of those that an update must have replaced. */
+  reclaimed = [];
+  outdated = [];
+  /** What remains to be done once the round's zone has settled and was checked. */
+  afterRound = [];
+  zone = new OwnZone(6);
+  zoneFile = this.zone.file({
     'border.count': 2,
     'director.count': 3,
-    'workers.0.count': 2,
+    workers: [
+      { instanceType: 't3.medium', count: 1 },
+      { instanceType: 't3.large', count: 2, maxSurge: 2, spot: true },
+    ],
     selfReplace: { afterSeconds: 15, most: 20 },
     backups: { every: '10m', keep: { last: 50 } },
   });
@@ -62,12 +71,30 @@ async function anyWorker(day) {
   return day.draw(machines.filter(({ role }) => role === 'worker')).machine;
 }
 
+/** Replaces every worker node, in a window that soon closes for a minute. However it ends, a second update finishes the job. */
+async function updateInWaves(day) {
+  const { machines } = await read(`node list ${ZONE} --json`);
+  const changes = { 'workers.0.rootVolume': { sizeGib: 30 }, 'workers.1.rootVolume': { sizeGib: 30 } };
+  record(`# the zone file gets ${JSON.stringify(changes)}`);
+  const update = `zone update ${day.zone.file(changes)}`;
+  day.afterRound.push(async () => {
+    await mustRun(`${update} --yes --on-failure keep`);
+    day.outdated = machines.filter(({ role }) => role === 'worker').map(({ instanceId }) => instanceId);
+    await checkZone(day);
+  });
+  const [closes, opens] = [90, 150].map((seconds) =>
+    new Date(Date.now() + seconds * 1_000).toISOString().slice(11, 16),
+  );
+  return `${update} --window "Mon-Sun ${opens}-${closes}"`;
+}
+
 const ROUTINE = {
   'a roll': (day) => day.release('web', { soak_seconds: 20 }),
   'a canary': (day) => day.release('web', { canary: { instances: 1 } }),
   'a bad release': () => `service roll ${ZONE} web --image zonewright.dev/missing:1 --give-up 20s`,
   'a change of scale': () => `service scale ${ZONE} web 3`,
-  'a join': () => `node join ${ZONE}`,
+  'a join': () => `node join ${ZONE} --pool 0`,
+  'an update in waves': updateInWaves,
   'a replacement': async (day) => `node replace ${ZONE} ${await anyWorker(day)}`,
   'a defragmentation': () => `etcd defrag ${ZONE}`,
   'a rotation': () => `pki rotate ${ZONE} ssh-hosts-ca`,
@@ -116,4 +143,5 @@ export async function play(day, { routine, control, fault, urgent, seconds }) {
   await endFault?.();
   await settle(day);
   await checkZone(day);
+  for (const finish of day.afterRound.splice(0).toReversed()) await finish();
 }
