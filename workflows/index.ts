@@ -46,4 +46,4 @@ export { wipeZone as WipeZone } from './zone/wipe-zone.ts';
 export { zoneKeeper as ZoneKeeper } from './lock/zone-keeper.ts';
 export { zoneWatch as ZoneWatch } from './zone/zone-watch.ts';
 export { spotWatch as SpotWatch } from './zone/spot-watch.ts';
-export { spotInterruption as SpotInterruption } from './node/spot-interruption.ts';
+export { spotInterruption as SpotInterruption } from './zone/spot-interruption.ts';

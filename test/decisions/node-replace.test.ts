@@ -1,4 +1,4 @@
-import { fails, inSequence } from './cloud.ts';
+import { fails } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
@@ -96,6 +96,7 @@ decisionTable({ type: 'NodeReplace', world, input }, [
 ]);
 
 const spot = activeZone({ workers: [{ instanceType: 't3.medium', count: 1, spot: true }] });
+let spotState = 'running';
 const hung = reportedUnresponsiveBy('Kubernetes', 'border');
 
 decisionTable({ type: 'NodeReplace', world: spot, input }, [
@@ -105,10 +106,8 @@ decisionTable({ type: 'NodeReplace', world: spot, input }, [
     answers: {
       ...hung.answers,
       'instance.switch-off': fails('CloudRefused'),
-      'instance.look': inSequence(
-        () => ({ state: 'running' }),
-        () => ({ state: 'terminated' }),
-      ),
+      'instance.terminate': () => void (spotState = 'terminated'),
+      'instance.look': () => ({ state: spotState }),
     },
     then: 'done',
     left: PARTS,

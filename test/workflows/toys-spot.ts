@@ -1,7 +1,7 @@
 /** The real spot watch. Each operation that it starts is one activity of the test. */
 import { proxyActivities } from '@temporalio/workflow';
 
-export { spotInterruption as SpotInterruption } from '../../workflows/node/spot-interruption.ts';
+export { spotInterruption as SpotInterruption } from '../../workflows/zone/spot-interruption.ts';
 export { spotWatch as SpotWatch } from '../../workflows/zone/spot-watch.ts';
 
 const { join, remove } = proxyActivities({ startToCloseTimeout: '1 minute', retry: { maximumAttempts: 1 } });

@@ -24,8 +24,8 @@ import { SPOT_BATCH_SIZE, type InterruptedNode } from '../../domain/zone/operati
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { activityFailureReason } from '../zone/watch-checks.ts';
-import { parseWatchInput } from '../zone/watch-state.ts';
+import { activityFailureReason } from './watch-checks.ts';
+import { parseWatchInput } from './watch-state.ts';
 import { drainInterruptedNode, type SpotZone } from './spot-drain.ts';
 
 const inputSchema = z.strictObject({

@@ -15,7 +15,7 @@ import {
   scheduleReadOnlyActivity,
 } from '../runtime/activities.ts';
 import { pollingOptions } from '../runtime/retries.ts';
-import { activityFailureReason } from '../zone/watch-checks.ts';
+import { activityFailureReason } from './watch-checks.ts';
 
 export interface SpotZone {
   readonly zone: string;
