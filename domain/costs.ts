@@ -7,6 +7,8 @@ import type { Volume } from './volume.ts';
 /** Hours per month in AWS pricing. */
 export const HOURS_PER_MONTH = 730;
 
+const SPOT_INSTANCE = 'spot instance';
+
 /** A resource to price, taken from a plan step or from an entry of the zone manifest. */
 interface PricedResource {
   readonly kind: Kind;
@@ -53,9 +55,10 @@ export function monthlyCosts(
   const unpriced = new Set<string>();
   for (const { monthly, ...priced } of items) {
     const name = priced.type ?? priced.what;
-    const { count, monthly: before } = parts.get(name) ?? { count: 0, monthly: 0 };
+    const key = `${priced.what} ${name}`;
+    const { count, monthly: before } = parts.get(key) ?? { count: 0, monthly: 0 };
     if (monthly === undefined) unpriced.add(name);
-    else parts.set(name, { ...priced, count: count + 1, monthly: before + monthly });
+    else parts.set(key, { ...priced, count: count + 1, monthly: before + monthly });
   }
   const rounded = [...parts.values()].map((part) => ({ ...part, monthly: cents(part.monthly) }));
   return {
@@ -78,10 +81,10 @@ function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
   switch (kind) {
     case 'instance': {
       // The cast is safe: none of these fields is an unresolved output of another step.
-      const { instanceType, tenancy, root } = plan as PlanOf<'instance'>;
+      const { instanceType, tenancy, root, spot } = plan as PlanOf<'instance'>;
       const type = tenancy === undefined ? instanceType : `${instanceType} ${tenancy}`;
       return [
-        { what: 'instance', type, monthly: hourly(prices.instances?.[type]) },
+        { what: spot ? SPOT_INSTANCE : 'instance', type, monthly: hourly(prices.instances?.[type]) },
         volumeItem(root?.volume ?? {}, prices),
       ];
     }
@@ -139,7 +142,10 @@ export function costsText({ monthly, region, asOf, parts, unpriced }: Costs): st
     .map(({ what, count, cost }) => `${count} ${what}${count === 1 ? '' : 's'} ${dollars(cost)}`);
   const without =
     unpriced.length === 0 ? '' : `, excluding ${unpriced.join(' and ')} (not in the price list)`;
-  return `about ${dollars(monthly)} a month: ${each.join(', ')}${without}; traffic and requests are extra`;
+  const spot = parts.some(({ what }) => what === SPOT_INSTANCE)
+    ? '; spot instances are priced as on demand, and usually cost less'
+    : '';
+  return `about ${dollars(monthly)} a month: ${each.join(', ')}${without}${spot}; traffic and requests are extra`;
 }
 
 const dollars = (amount: number): string => `$${amount < 10 ? amount.toFixed(2) : Math.round(amount)}`;

@@ -6,6 +6,7 @@ import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { MACHINE_ROLES } from './pki/facts.ts';
 import { rotationOrderSchema } from './pki/rotation.ts';
 import { parseStoredDocument, parseStoredJsonText, declareStoredFormat } from './store/formats.ts';
+import { taintSchema } from './machines/taints.ts';
 
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
@@ -77,6 +78,8 @@ const common = z.strictObject({
     /** The zone file's extra settings: `kubelet` on worker nodes, and `apiServer` on directors. */
     kubelet: z.record(z.string(), z.unknown()).optional(),
     apiServer: z.record(z.string(), z.unknown()).optional(),
+    /** The taints of a worker node's pool. */
+    taints: z.array(taintSchema).optional(),
     /** Set on the directors of a zone that encrypts its Secrets. They do not start without the key. */
     encryptSecrets: z.literal(true).optional(),
     /** Set on the directors and worker nodes of a hardened zone. */

@@ -35,7 +35,7 @@ import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { retryWithinAttempt } from '../runtime/polling.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
 import { launchSpotOrFallback } from './spot-launch.ts';
-import { sendHeartbeat } from '../runtime/heartbeat.ts';
+import { securityGroupIdsOf } from './named-security-groups.ts';
 
 type Plan = PlanOf<'instance'>;
 
@@ -70,11 +70,13 @@ export function instanceHandler({
     async create(plan, context) {
       const userData = await readTextReferencedByPlan(s3, plan.userData, context.signal);
       const BlockDeviceMappings = await blockDeviceMappingsForLaunch(ec2, plan, context.signal);
-      const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
-      const launch = (one: RunInstancesRequest) => {
-        sendHeartbeat();
-        return ec2.send(new RunInstancesCommand(one), { abortSignal: context.signal });
+      const securityGroupIds = await securityGroupIdsOf(ec2, plan, context.signal);
+      const request = {
+        ...runRequest({ ...plan, securityGroupIds }, userData, context),
+        BlockDeviceMappings,
       };
+      const launch = (one: RunInstancesRequest) =>
+        ec2.send(new RunInstancesCommand(one), { abortSignal: context.signal });
       const run = () => (plan.spot ? launchSpotOrFallback(request, plan.spot, launch) : launch(request));
       const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES);
       return refOf(requireAwsResponseField(Instances[0], 'Instances'));
@@ -182,9 +184,11 @@ const comparedTo = (plan: Plan, instance: Instance) =>
     address: [plan.privateIp && instance.PrivateIpAddress, plan.privateIp],
     'security groups': [
       (instance.NetworkInterfaces?.[0]?.Groups ?? instance.SecurityGroups ?? [])
-        .map(({ GroupId = '' }) => GroupId)
+        .map(({ GroupId = '', GroupName = '' }) =>
+          plan.securityGroupNames?.includes(GroupName) ? GroupName : GroupId,
+        )
         .toSorted(),
-      plan.securityGroupIds.toSorted(),
+      [...plan.securityGroupIds, ...(plan.securityGroupNames ?? [])].toSorted(),
     ],
     profile: [instance.IamInstanceProfile?.Arn?.split('/').at(-1), plan.profileName],
   }) as const;

@@ -4,7 +4,6 @@ import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { PROBE_POD_LABELS } from '../../domain/network-policy/zone-traffic.ts';
-import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
@@ -146,10 +145,8 @@ const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: 
     activeDeadlineSeconds: 3_600,
     terminationGracePeriodSeconds: 0,
     automountServiceAccountToken: false,
-    // A node that is selected by name may still have the joining taint.
-    ...(node === undefined
-      ? {}
-      : { nodeName: node, tolerations: [{ key: JOINING_TAINT, operator: 'Exists' }] }),
+    // A node that is selected by name may still have the joining taint, and has those of its pool.
+    ...(node === undefined ? {} : { nodeName: node, tolerations: [{ operator: 'Exists' }] }),
     containers: [
       {
         name: 'answer',

@@ -48,7 +48,7 @@ export function kubeletConfig(
     // Otherwise one threshold in the zone file would turn off all the others.
     ...('evictionHard' in extra && { mergeDefaultEvictionSettings: true }),
     providerID: providerId(facts),
-    registerWithTaints: [JOINING_TAINT],
+    registerWithTaints: [JOINING_TAINT, ...(config.cluster.taints ?? [])],
     resolvConf: POD_RESOLV_CONF,
     rotateCertificates: false,
     seccompDefault: true,

@@ -112,7 +112,12 @@ function temporarySpec(
       cidr: temporaryVpcCidr(spec, number, zones),
       egress: undefined,
       routes: undefined,
+      securityGroups: undefined,
     },
+    // The temporary zone has no watch that would replace an interrupted spot instance.
+    workers: spec.workers.map(({ securityGroups: _groups, spot, ...pool }) =>
+      spot === false ? { ...pool, spot } : pool,
+    ),
     border: { ...spec.border, loadBalancer: undefined },
     // Routers need this section to reach services over TLS. `facts.drill` stops the certificate orders.
     https: spec.https && { ...spec.https, domain: undefined, challenge: undefined },

@@ -2,6 +2,7 @@
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
+import type { PoolSettings } from '../../domain/resources/instance-pool-settings.ts';
 
 const {
   DescribeAvailabilityZonesCommand,
@@ -20,7 +21,7 @@ interface Offer {
 }
 
 /** A machine that a plan wants to launch. `path` is where the user's file specifies its instance type. */
-export interface RequestedMachine {
+export interface RequestedMachine extends Pick<PoolSettings, 'spot'> {
   readonly path: string;
   readonly instanceType: string;
   /** The required availability zone. Default: any that offers the instance type. */
@@ -86,10 +87,11 @@ export async function chooseAvailabilityZones(
   machines: readonly RequestedMachine[],
   usable?: readonly string[],
 ): Promise<string[]> {
-  const types = machines.map(({ instanceType }) => instanceType);
+  const all = [...machines, ...machines.flatMap(spotAlternatives)];
+  const types = all.map(({ instanceType }) => instanceType);
   const offers = await offersOf(aws, types, usable ?? (await listAvailabilityZones(aws)));
   const issues = new Map<string, InputIssue>();
-  const places = machines.map((machine) => {
+  const places = all.map((machine) => {
     const { path, instanceType, availabilityZone } = machine;
     const offer = offers.get(instanceType);
     const expected = unmetRequirement(machine, offer, architecture);
@@ -98,8 +100,16 @@ export async function chooseAvailabilityZones(
     return availabilityZone ?? offer?.zones[0] ?? '';
   });
   if (issues.size > 0) throw new InvalidInput(what, [...issues.values()]);
-  return places;
+  return places.slice(0, machines.length);
 }
+
+/** The other types of a spot pool. A launch skips one that its availability zone does not offer. */
+const spotAlternatives = ({ path, spot, ephemeral }: RequestedMachine): RequestedMachine[] =>
+  (spot?.instanceTypes.slice(1) ?? []).map((instanceType) => ({
+    path: path.replace(/instanceType$/, 'spot.instanceTypes'),
+    instanceType,
+    ...(ephemeral && { ephemeral }),
+  }));
 
 function unmetRequirement(
   { instanceType: type, availabilityZone: zone, ephemeral }: RequestedMachine,

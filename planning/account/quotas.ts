@@ -5,6 +5,7 @@ import { getServiceQuota, type QuotaName } from '../../connections/service-quota
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
 
 type Aws = Pick<AwsClients, 'ec2' | 'sts'>;
 type Place = Pick<ZonewrightContext, 'aws'>;
@@ -12,8 +13,12 @@ type Place = Pick<ZonewrightContext, 'aws'>;
 export interface QuotaNeeds {
   readonly vpcs: number;
   readonly addresses: number;
-  /** One entry per machine that will run concurrently. */
+  /** One entry per on-demand machine that will run concurrently. */
   readonly instanceTypes: readonly string[];
+  /** The same for spot instances, which have their own quota. */
+  readonly spotTypes?: readonly string[];
+  /** True if all of those may be launched on demand instead. */
+  readonly fallsBack?: boolean;
   /** Existing and additional worker nodes of the zone. Each needs a route in every route table. */
   readonly workers?: { readonly there: number; readonly more: number };
 }
@@ -32,10 +37,16 @@ export const quotaNeedsOf = (
   workers: { there: workersIn(made), more: workersIn(steps) },
   vpcs: steps.filter(({ kind }) => kind === 'vpc').length,
   addresses: steps.filter(({ kind }) => kind === 'elastic-ip').length,
-  instanceTypes: steps.flatMap(({ kind, plan }) =>
-    kind === 'instance' ? [String((plan as { readonly instanceType?: unknown }).instanceType)] : [],
-  ),
+  instanceTypes: instanceTypesIn(steps, false),
+  spotTypes: instanceTypesIn(steps, true),
+  fallsBack: steps.every(({ plan }) => (plan as PlanOf<'instance'>).spot?.onDemandFallback !== false),
 });
+
+const instanceTypesIn = (steps: readonly PlannedStep[], isSpot: boolean): string[] =>
+  steps
+    .flatMap(({ kind, plan }) => (kind === 'instance' ? [plan as PlanOf<'instance'>] : []))
+    .filter(({ spot }) => (spot !== undefined) === isSpot)
+    .map(({ instanceType }) => instanceType);
 
 /** Number of routes in each route table besides those of worker nodes: the default route and the S3 endpoint. */
 const OTHER_ROUTES = 2;
@@ -48,6 +59,7 @@ const QUOTAS = {
   vpcs: { ServiceCode: 'vpc', QuotaCode: 'L-F678F1CE', what: 'VPCs' },
   addresses: { ServiceCode: 'ec2', QuotaCode: 'L-0263D0A3', what: 'Elastic IP addresses' },
   vCpus: { ServiceCode: 'ec2', QuotaCode: 'L-1216C47A', what: 'vCPUs of standard on-demand instances' },
+  spotVCpus: { ServiceCode: 'ec2', QuotaCode: 'L-34B43A08', what: 'vCPUs of standard spot instances' },
   routes: { ServiceCode: 'vpc', QuotaCode: 'L-93826ACB', what: 'routes in a route table' },
 } as const satisfies Record<string, QuotaName & { readonly what: string }>;
 
@@ -74,13 +86,28 @@ const issuesOf = (uses: readonly QuotaUsage[]): InputIssue[] =>
       expected: `a quota of at least ${used + needed}, because ${used} are already in use: request an increase in Service Quotas (${quotaCode}), or remove what is no longer needed`,
     }));
 
+/** Spot instances that exceed their quota count as on-demand instances, if they would be launched as such. */
 async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
+  const uses = await readQuotaUses(aws, place, needs);
+  const spot = uses.find(({ quotaCode }) => quotaCode === QUOTAS.spotVCpus.QuotaCode);
+  if (!needs.fallsBack || spot === undefined || spot.used + spot.needed <= spot.most) return uses;
+  const { instanceTypes, spotTypes = [] } = needs;
+  const fitting = Math.floor((spotTypes.length * Math.max(0, spot.most - spot.used)) / spot.needed);
+  return quotaUses(aws, place, {
+    ...needs,
+    instanceTypes: [...instanceTypes, ...spotTypes.slice(fitting)],
+    spotTypes: spotTypes.slice(0, fitting),
+  });
+}
+
+async function readQuotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
   const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2Sdk();
   const vpcs = collectPages(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
-  const [{ length: vpcCount }, { Addresses = [] }, vCpus] = await Promise.all([
+  const [{ length: vpcCount }, { Addresses = [] }, vCpus, spotVCpus] = await Promise.all([
     vpcs,
     aws.ec2.send(new DescribeAddressesCommand({})),
     countVCpus(aws, needs.instanceTypes),
+    countVCpus(aws, needs.spotTypes ?? [], 'spot'),
   ]);
   // Addresses that AWS manages, such as a load balancer's, do not count against the quota.
   const ownAddresses = Addresses.filter(({ ServiceManaged }) => ServiceManaged === undefined);
@@ -88,9 +115,10 @@ async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<Quo
     vpcs: { used: vpcCount, needed: needs.vpcs },
     addresses: { used: ownAddresses.length, needed: needs.addresses },
     vCpus,
+    spotVCpus,
     routes: { used: OTHER_ROUTES + (needs.workers?.there ?? 0), needed: needs.workers?.more ?? 0 },
   };
-  const names = ['vpcs', 'addresses', 'vCpus', 'routes'] as const;
+  const names = ['vpcs', 'addresses', 'vCpus', 'spotVCpus', 'routes'] as const;
   const uses = names
     .filter((name) => counted[name].needed > 0)
     .map(async (name): Promise<QuotaUsage> => {
@@ -131,7 +159,7 @@ export async function assertWithinQuotas(
 export const formatQuotaUsage = (uses: readonly QuotaUsage[]): string =>
   uses.map(({ what, used, needed, most }) => `${what} ${used + needed} of ${most}`).join(', ');
 
-async function countVCpus({ ec2: client }: Aws, wanted: readonly string[]) {
+async function countVCpus({ ec2: client }: Aws, wanted: readonly string[], lifecycle?: 'spot') {
   const { paginateDescribeInstances, paginateDescribeInstanceTypes } = loadEc2Sdk();
   const needed = wanted.filter((type) => STANDARD.test(type));
   if (needed.length === 0) return { used: 0, needed: 0 };
@@ -141,7 +169,7 @@ async function countVCpus({ ec2: client }: Aws, wanted: readonly string[]) {
     Reservations?.flatMap(({ Instances = [] }) => Instances),
   );
   const running = instances.flatMap(({ InstanceType = '', InstanceLifecycle }) =>
-    InstanceLifecycle === undefined && STANDARD.test(InstanceType) ? [InstanceType] : [],
+    InstanceLifecycle === lifecycle && STANDARD.test(InstanceType) ? [InstanceType] : [],
   );
   const types = [{ Name: 'instance-type', Values: [...new Set<string>([...running, ...needed])] }];
   const known = await collectPages(

@@ -14,7 +14,10 @@ import {
 } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
-import { imageComponentSettingsProblem } from '../../domain/zone/state/component-settings-support.ts';
+import {
+  imageComponentSettingsProblem,
+  imagePoolsProblem,
+} from '../../domain/zone/state/component-settings-support.ts';
 
 const { paginateDescribeImages } = loadEc2Sdk();
 
@@ -102,6 +105,7 @@ export async function findZoneImage(
   const expected =
     outdatedImageProblem(id, image.tags) ??
     imageComponentSettingsProblem(spec.kubernetes, id, image.tags) ??
+    imagePoolsProblem(spec.workers, id, image.tags) ??
     imageNetworkPolicyProblem(spec, id, image.tags) ??
     (spec.director.etcdQuotaGib === undefined ? undefined : imageWithoutEtcdQuotaProblem(id, image.tags)) ??
     kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??

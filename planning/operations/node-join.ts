@@ -16,6 +16,7 @@ import { assertBordersSupportOperation } from '../zones/releases.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { recheckVersionSkew, assertVersionSkew } from '../zones/skew.ts';
+import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';
 
 /**
  * Plans one independent join operation per new machine. Each machine gets the next free number and address.
@@ -123,6 +124,7 @@ export function formatNodeJoinPlan(
   const pods = podCidr === undefined ? '' : `, pods ${podCidr}`;
   return [
     `${name} joins ${domain}: ${instanceType} in ${availabilityZone} at ${privateIp}${pods}, image ${imageId}, plan ${hash.slice(0, 12)}`,
+    ...poolSettingPhrases(machine),
     `costs ${costsText(costs)}`,
     formatTable(['step', 'kind', 'does'], rows),
   ].join('\n');

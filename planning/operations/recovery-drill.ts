@@ -138,6 +138,7 @@ function isolationLines(
     '  orders no certificates, and has no alerts, backups, zone watch, sign-in or hosts outside EC2',
     `  gives its controllers no IAM role, and does not lock ${sourceZone}`,
     '  does not inherit "network.egress", "network.routes" or "awsRoles"',
+    '  runs its pools on demand, and without their extra security groups',
     ...ISOLATION_NOTES.map((note) => `  ${note}`),
     '  services run with their real secrets too, and can reach the internet on ports 80 and 443',
     ...Object.entries(leftOut).map(([service, why]) => `  does not start ${service}: ${why}`),

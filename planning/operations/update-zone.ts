@@ -113,7 +113,7 @@ export async function prepare(
     const kubernetes = { ...spec.kubernetes, version: manifest.spec.kubernetes.version };
     await assertImageAndInstanceTypesAvailable(
       aws,
-      { ...manifest, spec: { ...manifest.spec, kubernetes }, imageId },
+      { ...manifest, spec: { ...manifest.spec, kubernetes, workers: spec.workers }, imageId },
       joins,
       found,
     );

@@ -19,6 +19,7 @@ import { formatTable } from '../text/table.ts';
 import { UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
 import { outsideAccessUpdateLines } from '../../domain/zone/operations/outside-access.ts';
+import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
@@ -92,7 +93,10 @@ function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const image = join.imageId === UNBAKED_IMAGE_ID ? 'to be baked first' : join.imageId;
-  const how = `${instanceType} in ${availabilityZone}, image ${image}`;
+  const how = [
+    `${instanceType} in ${availabilityZone}, image ${image}`,
+    ...poolSettingPhrases(join.machine),
+  ].join(', ');
   if (remove && inSlot)
     return ['±', name, `a new machine, ${how}, ${sameAddressReplacementText(remove, inSlot)}`];
   return remove === undefined ? ['+', name, how] : ['±', remove.machine, `is replaced by ${name}: ${how}`];
@@ -112,6 +116,7 @@ function describeOldMachine(manifest: ZoneManifest, { join, remove }: PlannedMac
   const other = [
     ...(was.instanceType === join.machine.instanceType ? [] : [was.instanceType]),
     ...(was.imageId === join.imageId ? [] : [was.imageId]),
+    ...poolSettingPhrases(was).filter((phrase) => !poolSettingPhrases(join.machine).includes(phrase)),
     ...(createsEncryptingDirector(join) &&
     directorsWithoutSecretsKey(manifest.made).includes(remove?.machine ?? '')
       ? ['without the key for Secrets']

@@ -6,6 +6,8 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { listAvailabilityZones, chooseAvailabilityZones } from '../account/offers.ts';
 import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { initialWorkerSlots } from '../../domain/zone/layout/pool-slots.ts';
+import { poolSettingsOf } from '../../domain/zone/layout/pool-settings.ts';
 
 /** @throws {InvalidInput} listing the availability zones and instance types that this account cannot use */
 export async function assertPlacementAvailable(
@@ -20,13 +22,23 @@ export async function assertPlacementAvailable(
     usable.includes(value) ? [] : [{ path: `availabilityZones[${at}]`, value, expected }],
   );
   if (missing.length > 0) throw new InvalidInput(file, missing);
+  const pools = new Map(initialWorkerSlots(spec)?.map(({ slot, pool }) => [slot, pool]));
   const machines = initialMachines(spec).map((machine) => {
-    const { role, instanceType } = machine;
-    const pool = spec.workers.findIndex((one) => one.instanceType === instanceType);
-    const path = `${role === 'worker' ? `workers[${pool}]` : role}.instanceType`;
-    return { ...machine, path };
+    const { role, slot } = machine;
+    return { ...machine, path: `${role === 'worker' ? `workers[${pools.get(slot)}]` : role}.instanceType` };
   });
-  await chooseAvailabilityZones(aws, file, architecture, machines, usable);
+  const ofEmptyPools = spec.workers.flatMap((pool, at) =>
+    pool.count > 0
+      ? []
+      : [
+          {
+            ...poolSettingsOf(spec, pool),
+            instanceType: pool.instanceType,
+            path: `workers[${at}].instanceType`,
+          },
+        ],
+  );
+  await chooseAvailabilityZones(aws, file, architecture, [...machines, ...ofEmptyPools], usable);
 }
 
 /**

@@ -226,7 +226,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
   ['too many borders', { 'border.count': 31 }, 'border.count', /from 1 to 30/],
   ['no border', { border: undefined }, 'border', /keys and values/],
   ['no workers', { workers: [] }, 'workers', /at least one pool/],
-  ['an empty pool', { 'workers.0.count': 0 }, 'workers[0].count', /from 1 to 990/],
+  ['a negative count', { 'workers.0.count': -1 }, 'workers[0].count', /from 0 to 990/],
   [
     'more workers than addresses',
     { workers: [65, 65].map((count) => ({ instanceType: 'm6i.large', count })) },

@@ -143,6 +143,7 @@ export interface TestAwsProxy extends AsyncDisposable {
   fault(fault: FaultInput): Promise<void>;
   clearFaults(): Promise<void>;
   raiseQuotas(quotas: Partial<Quotas>): Promise<void>;
+  exhaust(exhausted: readonly object[]): Promise<void>;
   get(path: string): Promise<unknown>;
 }
 
@@ -234,6 +235,7 @@ export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
     fault: async (fault) => void (await control('POST', 'faults', fault)),
     clearFaults,
     raiseQuotas: async (quotas) => void (await control('POST', 'quotas', quotas)),
+    exhaust: async (exhausted) => void (await control('POST', 'capacity', { exhausted })),
     get: (path) => control('GET', path),
     [Symbol.asyncDispose]: async () => {
       await clearFaults();

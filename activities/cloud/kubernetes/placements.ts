@@ -12,8 +12,10 @@ import type { Placement } from '../../../domain/resources/service-placement.ts';
 import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
 import type { connectKubernetes } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
+import { isDedicatedNode } from '../../../domain/machines/taints.ts';
+import { toleratePoolOfNode } from './tolerations.ts';
 
-type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
+type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core' | 'apps'>;
 type Labels = Readonly<Record<string, string>>;
 
 const labelsOf = ({ metadata }: V1Node): Labels => metadata?.labels ?? {};
@@ -54,8 +56,10 @@ export async function applyPlacement(
   service: string,
   placement: Placement | undefined,
 ): Promise<void> {
-  for (const { node, group = null } of await misplaced(cluster, service, placement))
+  for (const { node, group = null } of await misplaced(cluster, service, placement)) {
+    if (group !== null) await toleratePoolOfNode(cluster, service, node);
     await label(cluster, node, { [servicePlacementLabelKey(service)]: group });
+  }
 }
 
 const workerOf = (node: V1Node): WorkerNode => ({
@@ -63,6 +67,7 @@ const workerOf = (node: V1Node): WorkerNode => ({
   instanceId: node.metadata?.name?.split('.')[0] ?? '',
   availabilityZone: labelsOf(node)['topology.kubernetes.io/zone'] ?? '',
   groups: schedulingGroupsInLabels(labelsOf(node)),
+  ...(isDedicatedNode(labelsOf(node)) && { isDedicated: true }),
 });
 
 /** For each service, the zone-internal host names of the machines that it is placed on. */
@@ -117,6 +122,7 @@ export async function labelReplacementNodes(
   for (const [service, name] of Object.entries(successors)) {
     const key = servicePlacementLabelKey(service);
     const value = isOn ? (labelsOf(leaving)[key] ?? null) : null;
-    await undefinedIf404(label(cluster, { metadata: { name } }, { [key]: value }));
+    const node = await undefinedIf404(label(cluster, { metadata: { name } }, { [key]: value }));
+    if (node && isOn) await toleratePoolOfNode(cluster, service, node);
   }
 }

@@ -13,9 +13,11 @@ export interface WorkerNode {
   readonly availabilityZone: string;
   /** The groups that `scheduling_group` can refer to. */
   readonly groups: readonly string[];
+  /** True if its pool is tainted. It then runs only the services that name one of its groups. */
+  readonly isDedicated?: true;
 }
 
-/** The group that contains every worker node, as in Ansible. */
+/** The group that contains every worker node, as in Ansible, except dedicated ones. */
 export const ALL_WORKERS_GROUP = 'all';
 
 /** Returns the worker nodes of a scheduling group, on which a service of that group is allowed to run. */
@@ -23,7 +25,9 @@ export const workerNodesInGroup = (
   workers: readonly WorkerNode[],
   group: string = ALL_WORKERS_GROUP,
 ): readonly WorkerNode[] =>
-  group === ALL_WORKERS_GROUP ? workers : workers.filter(({ groups }) => groups.includes(group));
+  group === ALL_WORKERS_GROUP
+    ? workers.filter(({ isDedicated }) => !isDedicated)
+    : workers.filter(({ groups }) => groups.includes(group));
 
 /**
  * Ranks the worker nodes for a service: the first of each availability zone, then the second of each, and so on. The

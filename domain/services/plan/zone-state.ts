@@ -8,6 +8,7 @@ import { placementAfterNodeRemoval, type WorkerNode } from './placement.ts';
 import { emptyServicesRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
 import { isEqualJson } from '../../hash.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
+import { isDedicatedNode } from '../../machines/taints.ts';
 
 /** The state of a zone that service plans are computed from. */
 export interface ZoneState {
@@ -84,6 +85,7 @@ function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
       instanceId,
       availabilityZone,
       groups: schedulingGroupsInLabels(labels),
+      ...(isDedicatedNode(labels) && { isDedicated: true }),
     },
   ];
 }

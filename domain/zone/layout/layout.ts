@@ -20,6 +20,8 @@ import {
 } from '../../hosts.ts';
 import type { PoolSettings } from '../../resources/instance-pool-settings.ts';
 import { poolSettingsOf } from './pool-settings.ts';
+import { initialWorkerSlots } from './pool-slots.ts';
+import { labelsForTaints } from '../../machines/taints.ts';
 
 const DATA_GIB = 100;
 
@@ -71,9 +73,7 @@ export const initialMachines = (spec: ZoneSpec, genesis?: GenesisHost): MachineP
   ...indices(spec.director.count - (genesis ? 1 : 0)).map((slot) =>
     planMachineInSlot(spec, 'director', slot),
   ),
-  ...spec.workers
-    .flatMap((pool, at) => indices(pool.count).map(() => at))
-    .map((pool, slot) => planMachineInSlot(spec, 'worker', slot, pool)),
+  ...(initialWorkerSlots(spec) ?? []).map(({ pool, slot }) => planMachineInSlot(spec, 'worker', slot, pool)),
 ];
 
 /** The layout of a zone with the given machines, which can differ from the spec after joins and removals. */
@@ -137,7 +137,7 @@ export function planMachineInSlot(spec: ZoneSpec, role: MachineRole, slot: numbe
     ...labelsForSchedulingGroups(groups),
     ...(pods === false ? { [NO_PODS_LABEL]: 'true' } : {}),
   };
-  const worker = { ...machine, ...poolSettingsOf(spec.workers[pool]!) };
+  const worker = { ...machine, ...poolSettingsOf(spec, spec.workers[pool]!) };
   return { ...worker, podCidr, labels: nodeLabels(spec, worker, poolLabels) };
 }
 
@@ -207,9 +207,11 @@ const indices = (count: number): number[] => Array.from({ length: count }, (_, a
 const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<Record<string, string>>) => ({
   ...spec.labels,
   ...poolLabels,
+  ...labelsForTaints(machine.taints),
   'topology.kubernetes.io/region': spec.region,
   'topology.kubernetes.io/zone': machine.availabilityZone,
-  'node.kubernetes.io/instance-type': machine.instanceType,
+  // The kubelet sets this label too, and only it knows which type a spot pool got.
+  ...(!machine.spot && { 'node.kubernetes.io/instance-type': machine.instanceType }),
   'node-role.kubernetes.io/worker': '',
   'zonewright.dev/zone': zoneName(spec.zone),
   'zonewright.dev/slot': String(machine.slot),

@@ -26,7 +26,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
   const disks = DISK_DIRECTORIES.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
   const componentSettings = componentSettingsFor(role, spec.kubernetes);
   return {
-    ...((componentSettings ?? (role === 'director' && spec.awsRoles)) && { format: 2 }),
+    ...((componentSettings ?? machine.taints ?? (role === 'director' && spec.awsRoles)) && { format: 2 }),
     zone,
     environment: spec.environment.domain,
     domain,
@@ -61,6 +61,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         endpoints: slots.map((address) => `https://${address}:2389`),
       },
       ...componentSettings,
+      ...(machine.taints && { taints: machine.taints }),
       ...(role === 'director' && spec.kubernetes.encryptSecrets && { encryptSecrets: true }),
       ...(role !== 'border' && spec.kubernetes.hardened && { hardened: true }),
       ...(role === 'director' && apiServerSignInSetting(spec.signIn)),

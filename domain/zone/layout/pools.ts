@@ -12,6 +12,8 @@ import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/repla
 import { isExternalHostId } from '../../hosts.ts';
 import { DEFAULT_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
 import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
+import { choosesAvailabilityZones, poolAllowsSlot } from './pool-slots.ts';
+import { poolSettingsOf } from './pool-settings.ts';
 
 /**
  * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
@@ -24,19 +26,11 @@ export function compareWorkerNodesWithPools(next: ZoneManifest): {
   readonly pools: ReadonlyMap<string, number>;
 } {
   const { workers } = next.spec;
-  const room = workers.map(({ count }) => count);
   const matchingPools = (machine: string): number[] =>
     workers.flatMap((_, pool) =>
       machineMatchesSpec(next, machine, pool) && hasPoolLabels(next, machine, pool) ? [pool] : [],
     );
-  const taken = new Map<string, number>();
-  const take = (machine: string, pools: readonly number[]): boolean => {
-    const pool = pools.find((one) => (room[one] ?? 0) > 0);
-    if (pool === undefined) return false;
-    room[pool] = (room[pool] ?? 0) - 1;
-    taken.set(machine, pool);
-    return true;
-  };
+  const { room, taken, take } = poolAssignment(next);
   // Labels distinguish pools of the same instance type, so prefer the pool with the most labels.
   const mostLabelsFirst = (pools: readonly number[]) =>
     pools.toSorted((a, b) => labelsIn(next, b).length - labelsIn(next, a).length);
@@ -59,6 +53,30 @@ export function compareWorkerNodesWithPools(next: ZoneManifest): {
   };
 }
 
+/** Fills the pools with nodes. `take` puts a node into the first of its pools that has room. */
+function poolAssignment({ spec }: ZoneManifest) {
+  const room = spec.workers.map(({ count }) => count);
+  const taken = new Map<string, number>();
+  const choices = new Map<string, readonly number[]>();
+  // Pools that differ only in overlapping availability zones compete for nodes, so an earlier node may have to give way.
+  const makeRoom = (pool: number, tried: Set<number>): boolean => {
+    if (!choosesAvailabilityZones(spec) || tried.has(pool)) return false;
+    tried.add(pool);
+    return [...taken].some(([other, own]) => own === pool && take(other, choices.get(other) ?? [], tried));
+  };
+  const take = (machine: string, pools: readonly number[], tried = new Set<number>()): boolean => {
+    const pool = pools.find((one) => (room[one] ?? 0) > 0) ?? pools.find((one) => makeRoom(one, tried));
+    if (pool === undefined) return false;
+    const former = taken.get(machine);
+    if (former !== undefined) room[former] = (room[former] ?? 0) + 1;
+    room[pool] = (room[pool] ?? 0) - 1;
+    taken.set(machine, pool);
+    choices.set(machine, pools);
+    return true;
+  };
+  return { room, taken, take };
+}
+
 function labelsIn({ spec }: ZoneManifest, pool: number): [string, string][] {
   const { labels = {}, groups = [] } = spec.workers[pool] ?? {};
   return Object.entries({ ...labels, ...labelsForSchedulingGroups(groups) });
@@ -69,6 +87,14 @@ export function hasPoolLabels(next: ZoneManifest, machine: string, pool: number)
   const has = nodeLabelsInManifest(machine, next.made) ?? {};
   return labelsIn(next, pool).every(([key, value]) => has[key] === value);
 }
+
+/** Whether a worker node has the taints, security groups, spot options and one of the availability zones of a pool. */
+export const hasPoolSettings = (next: ZoneManifest, machine: string, pool: number): boolean =>
+  poolAllowsSlot(next.spec, pool, parseMachineName(machine)?.slot ?? 0) &&
+  isEqualJson(
+    poolSettingsOf(next.spec, next.spec.workers[pool]!),
+    pickPoolSettings(planOfInstance(next, machine) ?? {}),
+  );
 
 export const workerNodeNames = (manifest: ZoneManifest): string[] =>
   machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'worker');
@@ -93,8 +119,8 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
   if ((wanted.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB) !== (actual.etcdQuotaGib ?? DEFAULT_ETCD_QUOTA_GIB))
     return false;
   return (
-    (role !== 'worker' || dataVolumeMatchesPool(next, machine, pool)) &&
-    isEqualJson(pickPoolSettings(wanted), pickPoolSettings(actual)) &&
+    (role !== 'worker' ||
+      (dataVolumeMatchesPool(next, machine, pool) && hasPoolSettings(next, machine, pool))) &&
     isEqualJson(
       { instanceType, imageId, volume: rootVolume, ...pickInstanceOptions(wanted) },
       {

@@ -1,14 +1,16 @@
 /** Chooses the slot (the number in its name, which fixes its IP address) and the node pool of a joining machine. */
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
-import { maxDirectors, maxNodesInPodCidr, maxMachinesOfRole } from '../layout/addresses.ts';
+import { maxDirectors, maxMachinesOfRole } from '../layout/addresses.ts';
 import { availabilityZoneIndex, parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneOverview } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
-
-/** The number of worker nodes that the zone has both addresses and pod CIDRs for. */
-export const maxWorkerNodes = ({ kubernetes, network }: ZoneSpec): number =>
-  Math.min(maxMachinesOfRole('worker', network.cidr), maxNodesInPodCidr(kubernetes.podCidr));
+import {
+  choosesAvailabilityZones,
+  maxWorkerNodes,
+  poolAllowsSlot,
+  spreadingSlot,
+} from '../layout/pool-slots.ts';
 
 /** Returns the number (slot) for a joining machine: the one in the requested name, or else the lowest unused one. */
 export function chooseMachineSlot(
@@ -64,6 +66,47 @@ export function chooseReplacementName(
   return (
     free.find((name) => hasVolumes && availabilityZoneIndex(name) === availabilityZoneIndex(old)) ?? free[0]
   );
+}
+
+const slotOf = (machine: string): number => parseMachineName(machine)?.slot ?? 0;
+
+/**
+ * Narrows free names to the availability zones of a pool, with the one that spreads the pool best in front.
+ *
+ * @param own the nodes that the pool has
+ * @throws {ZonewrightError} `Conflict` if none is left
+ */
+export function freeNamesForPool(
+  spec: ZoneSpec,
+  pool: number | undefined,
+  free: readonly string[],
+  own: readonly string[] = [],
+): readonly string[] {
+  if (pool === undefined || !choosesAvailabilityZones(spec)) return free;
+  const best = spreadingSlot(spec, pool, free.map(slotOf), own.map(slotOf));
+  if (best !== undefined)
+    return [`worker-${best}`, ...free.filter((name) => poolAllowsSlot(spec, pool, slotOf(name)))];
+  const places = (spec.workers[pool]?.availabilityZones ?? spec.availabilityZones).join(', ');
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot join a worker node to pool ${pool}: the zone has no free address and pod range in ${places}`,
+  );
+}
+
+/** Like `chooseMachineSlot`, within the availability zones of a pool. */
+export function chooseSlotInPool(about: ZoneOverview, pool: number, machine?: string): number {
+  const { spec, machines } = about;
+  const name = machine ?? freeNamesForPool(spec, pool, unusedWorkerNodeNames(spec, machines))[0];
+  const slot = chooseMachineSlot(about, 'worker', name);
+  if (poolAllowsSlot(spec, pool, slot)) return slot;
+  const place = spec.availabilityZones[availabilityZoneIndex(`worker-${slot}`)];
+  throw new InvalidInput('the node pool of the worker node', [
+    {
+      path: `workers[${pool}].availabilityZones`,
+      value: spec.workers[pool]?.availabilityZones,
+      expected: `a list with ${place}, where the address and any data volume of ${name} are`,
+    },
+  ]);
 }
 
 export function chooseWorkerPool({ spec: { workers } }: ZoneOverview, pool?: number): number {

@@ -6,7 +6,7 @@ import { hashPlan } from '../../plan-hash.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { asWorkerHost } from '../steps/host-steps.ts';
 import { joiningDirectorConfig, withEtcdMemberSteps } from '../steps/director-steps.ts';
-import { chooseWorkerPool, chooseMachineSlot } from './join-slot.ts';
+import { chooseWorkerPool, chooseMachineSlot, chooseSlotInPool } from './join-slot.ts';
 import { inheritLabels } from './label.ts';
 import {
   zoneLayoutWithMachines,
@@ -88,10 +88,12 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
     );
   }
   const { role, host } = request;
-  const slot = chooseMachineSlot(about, role, request.machine);
-  const placed = host
-    ? planExternalHost(spec, slot, host)
-    : planMachineInSlot(spec, role, slot, role === 'worker' ? chooseWorkerPool(about, request.pool) : 0);
+  const pool = role === 'worker' && !host ? chooseWorkerPool(about, request.pool) : undefined;
+  const slot =
+    pool === undefined
+      ? chooseMachineSlot(about, role, request.machine)
+      : chooseSlotInPool(about, pool, request.machine);
+  const placed = host ? planExternalHost(spec, slot, host) : planMachineInSlot(spec, role, slot, pool);
   const machine =
     request.labels === undefined
       ? placed

@@ -14,6 +14,8 @@ import {
 } from '../state/manifest.ts';
 import { isOutsideStep, outsideSteps } from '../steps/outside-steps.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
+import { poolSecurityGroupStepIds, poolSecurityGroupSteps } from '../steps/pool-security-groups.ts';
+import { planResourceUpdates, securityGroupRuleLines, type ResourceUpdate } from './amend.ts';
 
 export interface OutsideAccessUpdate {
   /** What an interrupted update was creating or deleting. It is deleted first, and created again if it is wanted. */
@@ -36,7 +38,10 @@ export function planOutsideAccessUpdate(
   const existing = made.filter(({ step }) => isOutsideStep(step));
   const unfinished = existing.filter(({ ref }) => ref === undefined);
   const create = wanted.filter(({ step }) => !refs.has(step));
-  const remove = existing.filter(({ step, ref }) => ref && !wanted.some((one) => one.step === step));
+  const kept = stepsOfGroupsStillAttached(made, spec);
+  const remove = existing.filter(
+    ({ step, ref }) => ref && !kept.includes(step) && !wanted.some((one) => one.step === step),
+  );
   if (unfinished.length + create.length + remove.length === 0) return undefined;
   const needed = new Set(create.flatMap(dependenciesOf));
   return {
@@ -47,9 +52,31 @@ export function planOutsideAccessUpdate(
   };
 }
 
+/** EC2 cannot delete a group that a node has. If the zone file drops it, it stays until an update finds it unused. */
+function stepsOfGroupsStillAttached(made: readonly ManifestEntry[], spec: ZoneSpec): string[] {
+  const securityGroupNames = made
+    .flatMap(({ kind, plan }) =>
+      kind === 'instance' ? ((plan as PlanOf<'instance'>).securityGroupNames ?? []) : [],
+    )
+    .filter((name) => !poolSecurityGroupSteps(spec).some((step) => step.name === name));
+  return poolSecurityGroupStepIds(spec, { securityGroupNames });
+}
+
+/** The changes to the rules of the existing groups of `network.securityGroups`. */
+export const poolSecurityGroupUpdates = (made: readonly ManifestEntry[], spec: ZoneSpec): ResourceUpdate[] =>
+  planResourceUpdates(
+    made,
+    poolSecurityGroupSteps(spec).filter(
+      ({ kind, step }) => kind === 'security-group-rules' && resourceRefsByStep(made).has(step),
+    ),
+  );
+
 export const outsideAccessUpdateLines = ({ unfinished, create, remove }: OutsideAccessUpdate): string[] => [
-  'routes and AWS roles:',
-  ...create.map(({ summary }) => `  + ${summary}`),
+  'security groups, routes and AWS roles:',
+  ...create.flatMap(({ kind, summary, plan }) => [
+    `  + ${summary}`,
+    ...(kind === 'security-group-rules' ? securityGroupRuleLines(plan).map((line) => `      ${line}`) : []),
+  ]),
   ...[...unfinished, ...remove].map((entry) => `  − ${entryText(entry)}`),
 ];
 
@@ -61,13 +88,18 @@ function entryText({ kind, step, plan, ref }: ManifestEntry): string {
 
 /** Describes what the pods of a new zone can reach. @param bucket the zone store */
 export const outsideAccessLines = (
-  { network: { egress = [], routes = [] }, awsRoles, region }: ZoneSpec,
+  { network: { egress = [], routes = [], securityGroups = {} }, awsRoles, region }: ZoneSpec,
   bucket: string,
 ): string[] => [
   egress.length === 0
     ? 'egress: only tcp 80, tcp 443 and udp 123; "network.egress" opens other ports, such as that of a database'
     : 'egress: tcp 80, tcp 443 and udp 123 to 0.0.0.0/0',
   ...egress.map((rule) => `egress: ${trafficText(rule)} to ${rule.cidr}`),
+  ...Object.entries(securityGroups).flatMap(([name, group]) =>
+    (group.egress ?? []).map(
+      (rule) => `egress with security group ${name}: ${trafficText(rule)} to ${rule.cidr}`,
+    ),
+  ),
   ...routes.map(
     ({ cidr, transitGateway, peerVpc, peerRouteTables = [] }) =>
       `route: ${cidr} through ${transitGateway ?? `a peering with ${peerVpc}, and back from ${peerRouteTables.join(', ')}`}`,

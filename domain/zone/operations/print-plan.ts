@@ -12,6 +12,7 @@ import { delegationPlanLines, type DelegationStatus } from '../dns/delegation.ts
 import type { MachinePlan } from '../layout/layout.ts';
 import type { ZoneCreationCheck, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
+import { poolSettingPhrases } from '../../resources/instance-pool-settings.ts';
 
 const GROUPS = {
   network: 'Network',
@@ -98,6 +99,7 @@ const machineColumns = ({
   privateIp,
   ...(podCidr === undefined ? [] : [`pods ${podCidr}`]),
   ...optionColumns(machine),
+  ...poolSettingPhrases(machine),
   ...(machine.dataVolume ? [`/srv/data ${machine.dataVolume.sizeGib} GiB`] : []),
   ...(machine.ephemeral ? ['/srv/scratch'] : []),
 ];

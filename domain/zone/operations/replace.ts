@@ -4,17 +4,22 @@ import { isExternalHostId } from '../../hosts.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { maxDirectors } from '../layout/addresses.ts';
 import { planMachineInSlot } from '../layout/layout.ts';
-import { selectorForMachineResources, parseMachineName } from '../layout/machine-names.ts';
+import {
+  selectorForMachineResources,
+  parseMachineName,
+  availabilityZoneIndex,
+} from '../layout/machine-names.ts';
 import { nodeAcceptsPods } from '../spec/node-labels.ts';
 import {
   selectManifestEntries,
   zoneOverview,
   type ManifestEntry,
   type ZoneManifest,
+  type ZoneOverview,
 } from '../state/manifest.ts';
 import { nodeAdmissionStepId, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
-import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
+import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
 import {
@@ -22,13 +27,18 @@ import {
   planSameAddressReplacement,
   type SameAddressReplacementPlan,
 } from './replace-in-slot.ts';
+import { choosesAvailabilityZones, poolAllowsSlot } from '../layout/pool-slots.ts';
+import { poolSettingsOf } from '../layout/pool-settings.ts';
+import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
+import { pickInstanceOptions } from '../../resources/instance-options.ts';
+import type { WorkerPool } from '../spec/machine-fields.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /**
    * Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one.
    */
   readonly joining?: string | undefined;
-  /** Index of the new machine's node pool in `spec.workers`. Required if several pools have its instance type. */
+  /** Index of the new machine's node pool in `spec.workers`. Required if several pools match the old one. */
   readonly pool?: number | undefined;
 }
 
@@ -80,16 +90,19 @@ export function planMachineReplacement(
   const then = isFull
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
-  const { spec } = about;
-  const next =
-    role === 'worker'
-      ? chooseReplacementName(spec, machine, unusedWorkerNodeNames(spec, about.machines))
-      : undefined;
-  const join = planJoin(then, { role, machine: joining ?? next, ...like }, userDataOf);
+  const next = joining ?? (role === 'worker' ? successorName(about, machine, like.pool) : undefined);
+  const join = planJoin(then, { role, machine: next, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
   const remove = planMachineRemoval({ ...about, machines }, parts, { ...request, machine, last: false });
   const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));
   return { join, remove, ...(isFull ? { goesFirst: true } : {}), hash };
+}
+
+/** In a zone whose pools choose availability zones, a node's successor stays in its own, which keeps the pool spread. */
+function successorName({ spec, machines }: ZoneOverview, old: string, pool: number | undefined) {
+  const free = freeNamesForPool(spec, pool, unusedWorkerNodeNames(spec, machines));
+  const near = free.find((name) => availabilityZoneIndex(name) === availabilityZoneIndex(old));
+  return choosesAvailabilityZones(spec) && near ? near : chooseReplacementName(spec, old, free);
 }
 
 const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
@@ -119,8 +132,7 @@ function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joini
 }
 
 /**
- * Returns the index of the node pool that matches the machine's type, data volume and `pods` setting, if exactly one
- * does.
+ * Returns the index of the node pool that matches the machine's type, data volume and settings, if it is clear which.
  */
 function poolOf(
   manifest: ZoneManifest,
@@ -137,5 +149,32 @@ function poolOf(
     ([, { pods = true, ...pool }]) =>
       instanceType === undefined || (pool.instanceType === instanceType && pods === hasPods),
   );
-  return like.length === 1 ? like[0]?.[0] : undefined;
+  return like.length === 1 ? like[0]?.[0] : poolBySettings(manifest, machine, like);
+}
+
+/** Tells pools of one instance type apart. A spot node always gets a pool, because its replacement cannot wait for a user. */
+function poolBySettings(
+  { spec, made }: ZoneManifest,
+  machine: string,
+  pools: readonly (readonly [number, WorkerPool])[],
+): number | undefined {
+  const actual = planAt(made, instanceStep(machine)) as PlanOf<'instance'> | undefined;
+  if (actual === undefined) return undefined;
+  const slot = parseMachineName(machine)?.slot ?? 0;
+  const same = pools.filter(
+    ([at, pool]) =>
+      poolAllowsSlot(spec, at, slot) && isEqualJson(poolSettingsOf(spec, pool), pickPoolSettings(actual)),
+  );
+  const inUse = same.length > 1 ? same.filter(([, { count }]) => count > 0) : same;
+  if (inUse.length === 1) return inUse[0]?.[0];
+  if (!actual.spot) return undefined;
+  // The successor inherits its labels and availability zone, so any pool with the same hardware gives the same node.
+  const twin = same.find(([at]) => {
+    const wanted = planMachineInSlot(spec, 'worker', slot, at);
+    return isEqualJson(
+      [wanted.rootVolume, pickInstanceOptions(wanted)],
+      [actual.root?.volume ?? {}, pickInstanceOptions(actual)],
+    );
+  });
+  return (twin ?? same[0] ?? pools[0])?.[0];
 }

@@ -5,12 +5,17 @@ import { isExternalHostId } from '../../hosts.ts';
 import { ownProperty } from '../../input/parse.ts';
 import { hashPlan } from '../../plan-hash.ts';
 import { maxDirectors } from '../layout/addresses.ts';
-import { selectorForMachineResources, machineStepIdPrefix } from '../layout/machine-names.ts';
+import {
+  selectorForMachineResources,
+  machineStepIdPrefix,
+  parseMachineName,
+} from '../layout/machine-names.ts';
 import {
   compareWorkerNodesWithPools,
   hasPoolLabels,
   instanceIdOfMachine,
   workerNodeNames,
+  hasPoolSettings,
 } from '../layout/pools.ts';
 import { formatAutoReplaceSettings } from '../spec/machine-fields.ts';
 import { withKubernetesDefaults } from '../spec/new-zone-defaults.ts';
@@ -35,7 +40,7 @@ import {
 import { diffBackups, type BackupsChange } from './backup-settings.ts';
 import { unchangeableIssues } from './changeable.ts';
 import { assertUpdateLeavesGenesisHost } from './genesis.ts';
-import { unusedWorkerNodeNames, chooseReplacementName } from './join-slot.ts';
+import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
 import { placeholderEntry } from './migrate.ts';
@@ -56,9 +61,14 @@ import {
   versionChangeIssues,
   type KubernetesUpgradePlan,
 } from './upgrade-kubernetes.ts';
-import { planOutsideAccessUpdate, type OutsideAccessUpdate } from './outside-access.ts';
 import { planReplacementWaves, type ReplacementWave } from './replacement-waves.ts';
 import { parseWindow } from '../../maintenance-window.ts';
+import {
+  planOutsideAccessUpdate,
+  type OutsideAccessUpdate,
+  poolSecurityGroupUpdates,
+} from './outside-access.ts';
+import { poolAllowsSlot } from '../layout/pool-slots.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -69,13 +79,13 @@ export function planWorkerNodeChanges(
   next: ZoneManifest,
   userDataOf: RenderUserData,
 ): PlannedMachineChange[] {
-  const { leaving, lacking } = compareWorkerNodesWithPools(next);
+  const { leaving, lacking, pools } = compareWorkerNodesWithPools(next);
   const withData = leaving.filter((machine) =>
     hasResourcesToTakeOver(selectManifestEntries(next, selectorForMachineResources(machine))),
   );
   const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
   const others = leaving.filter((machine) => !withData.includes(machine));
-  return [...inSlots, ...surge(next, others, lacking, userDataOf)];
+  return [...inSlots, ...surge(next, others, lacking, new Map(pools), userDataOf)];
 }
 
 /**
@@ -91,7 +101,11 @@ function inSlot(
   userDataOf: RenderUserData,
 ): PlannedMachineChange {
   const { zone, made } = next;
-  const pools = lacking.filter((one) => dataVolumeMatchesPool(next, machine, one));
+  const pools = lacking.filter(
+    (one) =>
+      dataVolumeMatchesPool(next, machine, one) &&
+      poolAllowsSlot(next.spec, one, parseMachineName(machine)?.slot ?? 0),
+  );
   const pool = pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
   if (pool === undefined) {
     const why = `no node pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes the machine and its volume`;
@@ -117,6 +131,7 @@ function surge(
   next: ZoneManifest,
   leaving: readonly string[],
   lacking: readonly number[],
+  members: Map<string, number>,
   userDataOf: RenderUserData,
 ): PlannedMachineChange[] {
   const both = Math.min(leaving.length, lacking.length);
@@ -128,7 +143,9 @@ function surge(
   let free = unusedWorkerNodeNames(next.spec, workerNodeNames(next));
   const joined: string[] = [];
   return pairs.map(({ old, pool }): PlannedMachineChange => {
-    const wanted = old === undefined ? free[0] : chooseReplacementName(next.spec, old, free);
+    const own = [...members.keys()].filter((name) => members.get(name) === pool);
+    const open = freeNamesForPool(next.spec, pool, free, own);
+    const wanted = old === undefined ? open[0] : chooseReplacementName(next.spec, old, open);
     const machine = pool === undefined ? undefined : wanted;
     free = free.filter((name) => name !== machine);
     if (machine !== undefined) joined.push(machine);
@@ -136,6 +153,7 @@ function surge(
     // Names freed by earlier removals are reused only when no other name is free.
     if (old !== undefined) free.push(old);
     if (pool === undefined) return remove;
+    if (machine !== undefined) members.set(machine, pool);
     const labels =
       old !== undefined && hasPoolLabels(next, old, pool) ? nodeLabelsInManifest(old, next.made) : undefined;
     const then = machine === undefined ? next : withoutMachine(next, machine);
@@ -159,8 +177,9 @@ interface Pair {
 function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
   const open = [...lacking];
   return leaving.map((old) => {
-    const own = open.findIndex((pool) => hasPoolLabels(next, old, pool));
-    const [pool] = open.splice(Math.max(0, own), 1);
+    const own = open.filter((pool) => hasPoolLabels(next, old, pool));
+    const best = own.find((pool) => hasPoolSettings(next, old, pool)) ?? own[0] ?? -1;
+    const [pool] = open.splice(Math.max(0, open.indexOf(best)), 1);
     return { old, pool };
   });
 }
@@ -335,13 +354,16 @@ export function planUpdate(
       groups.filter(({ kind }) => kind === 'security-group-rules'),
     ),
     ...balancerPortUpdates(made, spec),
+    ...poolSecurityGroupUpdates(made, spec),
   ];
   const settings = planSettingsUpdate(manifest, { ...request, spec, imageId }, rules);
   const { labels, then } = planRelabelling(manifest, spec);
   const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
   const encryption = planSecretsEncryption(manifest, spec);
-  const withKey = [...then.made, ...(encryption?.key ?? []).map((step) => placeholderEntry(manifest, step))];
+  const outside = planOutsideAccessUpdate(manifest, spec);
+  const createdFirst = [...(encryption?.key ?? []), ...(outside?.create ?? [])];
+  const withKey = [...then.made, ...createdFirst.map((step) => placeholderEntry(manifest, step))];
   // Without `kubernetesUpgrade`, worker nodes get the new image: by their turn, every director has it.
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
   const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf);
@@ -353,7 +375,7 @@ export function planUpdate(
     !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
-  const inPlace = { rules, outside: planOutsideAccessUpdate(manifest, spec), labels, tags, settings };
+  const inPlace = { rules, outside, labels, tags, settings };
   const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing, window });
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
@@ -374,9 +396,10 @@ export function planUpdate(
 
 /** Security groups and routes are planned from the manifest's `facts`. */
 function networkWithoutFactsIssues({ facts }: ZoneManifest, { network }: ZoneSpec): InputIssue[] {
-  if (facts !== undefined || (network.egress ?? network.routes) === undefined) return [];
+  if (facts !== undefined || (network.egress ?? network.routes ?? network.securityGroups) === undefined)
+    return [];
   const expected =
-    'no "egress" or "routes": an early version of zonewright created this zone; use "zonewright zone upgrade"';
+    'no "securityGroups", "egress" or "routes": an early version of zonewright created this zone; use "zonewright zone upgrade"';
   return [{ path: 'network', value: network, expected }];
 }
 

@@ -8,6 +8,7 @@ import { withKubernetesNodeStep } from '../steps/node-step.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
 import { machineStepIdPrefix } from '../layout/machine-names.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
+import { initialWorkerSlots } from '../layout/pool-slots.ts';
 
 /** Maximum number of worker nodes that join before the zone becomes active. */
 export const MAX_INITIAL_WORKER_NODES = 30;
@@ -20,8 +21,8 @@ export interface WorkerNodeBatch {
   readonly steps: readonly PlannedStep[];
 }
 
-export const needsWorkerNodeBatches = ({ workers }: ZoneSpec): boolean =>
-  workers.reduce((all, { count }) => all + count, 0) > MAX_INITIAL_WORKER_NODES;
+export const needsWorkerNodeBatches = (spec: ZoneSpec): boolean =>
+  (initialWorkerSlots(spec) ?? []).some(({ slot }) => slot >= MAX_INITIAL_WORKER_NODES);
 
 /** Whether one of a new zone's machines joins only after the zone is active. */
 export const joinsAfterZoneIsActive = ({ role, slot }: MachinePlan): boolean =>

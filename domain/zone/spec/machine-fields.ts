@@ -12,7 +12,14 @@ import {
 } from './fields.ts';
 import { instanceOptionFields } from '../../resources/instance-options.ts';
 import { DEFAULT_ETCD_QUOTA_GIB, MAX_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
-import { noSpotSchema, spotSchema } from './pool-fields.ts';
+import {
+  noSpotSchema,
+  spotSchema,
+  poolAvailabilityZonesSchema,
+  poolSecurityGroupsSchema,
+  taintsSchema,
+} from './pool-fields.ts';
+import { repelsPods } from '../../machines/taints.ts';
 
 const hardware = {
   instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),
@@ -93,7 +100,10 @@ const pool = z.strictObject({
   ...hardware,
   spot: spotSchema,
   dataVolume: dataVolume.optional(),
-  count: wholeNumber(1, MAX_WORKERS).meta({ description: 'Number of worker nodes in the pool.' }),
+  count: wholeNumber(0, MAX_WORKERS).meta({ description: 'Number of worker nodes in the pool.' }),
+  availabilityZones: poolAvailabilityZonesSchema,
+  securityGroups: poolSecurityGroupsSchema,
+  taints: taintsSchema,
   maxSurge: wholeNumber(1, MAX_WORKERS).optional().meta({
     description:
       'How many nodes of the pool an update replaces at a time; a wave has at most 20. Changing it replaces no machine. Default: 1.',
@@ -121,13 +131,18 @@ const pool = z.strictObject({
 
 export type WorkerPool = z.output<typeof pool>;
 
+/** True if the pool has nodes for pods without tolerations. */
+export const runsAnyPod = ({ count, pods, taints = [] }: WorkerPool): boolean =>
+  count !== 0 && pods !== false && !taints.some(repelsPods);
+
 export const workerPoolsSchema = z
   .array(pool, { error: 'a list of pools of worker nodes' })
   .min(1, { error: 'at least one pool of worker nodes' })
-  .refine((pools) => pools.length === 0 || pools.some(({ pods }) => pods !== false), {
-    error: 'at least one pool that runs pods',
+  .refine((pools) => pools.length === 0 || pools.some(runsAnyPod), {
+    error:
+      'at least one pool that runs pods, with a count above 0 and no NoSchedule or NoExecute taint: add-ons and health checks need a node',
   })
-  .meta({ description: 'Pools of worker nodes. At least one pool must run pods.' });
+  .meta({ description: 'Pools of worker nodes. At least one pool must have nodes that accept any pod.' });
 
 export const autoReplaceSettingsSchema = z
   .strictObject({

@@ -16,9 +16,9 @@ function isPortRange(port: number | string): boolean {
   return /^\d+(-\d+)?$/.test(String(port)) && first >= 1 && first <= last && last <= 65_535;
 }
 
-const egressRule = z
+export const trafficRuleSchema = z
   .strictObject({
-    cidr: cidrSchema.meta({ description: 'Destination CIDR block. "0.0.0.0/0" is any address.' }),
+    cidr: cidrSchema.meta({ description: 'CIDR block of the other side. "0.0.0.0/0" is any address.' }),
     protocol: z
       .enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' })
       .optional()
@@ -33,14 +33,14 @@ const egressRule = z
     error: '"tcp" or "udp" when "port" is set',
     path: ['protocol'],
   });
-export type EgressRule = z.output<typeof egressRule>;
+export type EgressRule = z.output<typeof trafficRuleSchema>;
 
 export const protocolOf = ({ protocol, port }: EgressRule): 'all' | 'tcp' | 'udp' =>
   protocol ?? (port === undefined ? 'all' : 'tcp');
 
 /** AWS allows 60 outbound rules in a security group by default, and the zone needs some itself. */
 export const egressSchema = z
-  .array(egressRule, { error: 'a list of rules, e.g. "- { cidr: 10.20.0.0/16, port: 5432 }"' })
+  .array(trafficRuleSchema, { error: 'a list of rules, e.g. "- { cidr: 10.20.0.0/16, port: 5432 }"' })
   .max(40, { error: 'at most 40 rules' })
   .optional()
   .meta({

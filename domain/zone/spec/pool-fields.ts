@@ -1,6 +1,7 @@
 /** The keys of the zone file that only pools of worker nodes have. */
 import { z } from 'zod';
-import { instanceType } from './fields.ts';
+import { instanceType, labelKey, labelValue, patternSchema } from './fields.ts';
+import { trafficRuleSchema } from './outside-networks.ts';
 
 const MAX_SPOT_TYPES = 10;
 
@@ -37,3 +38,81 @@ export const noSpotSchema = (reason: string) =>
     })
     .optional()
     .meta({ description: 'Must be false: only worker nodes can be spot instances.' });
+
+const areDistinct = (names: readonly string[]): boolean => new Set(names).size === names.length;
+
+const TAINT = '{ key: dedicated, value: batch, effect: NoSchedule }';
+
+const taint = z.strictObject(
+  {
+    key: labelKey((key) => key.startsWith('node-role.kubernetes.io/')).meta({
+      description: 'Key of the taint.',
+    }),
+    value: labelValue.optional().meta({ description: 'Value of the taint. Default: none.' }),
+    effect: z
+      .enum(['NoSchedule', 'PreferNoSchedule', 'NoExecute'])
+      .meta({ description: 'Effect on pods that do not tolerate the taint.' }),
+  },
+  { error: `a taint, e.g. ${TAINT}` },
+);
+
+export const taintsSchema = z
+  .array(taint, { error: `a list of taints, e.g. [${TAINT}]` })
+  .max(10)
+  .refine((all) => areDistinct(all.map(({ key, effect }) => `${key}:${effect}`)), {
+    error: 'no two taints with the same key and effect',
+  })
+  .optional()
+  .meta({
+    description:
+      'Kubernetes taints of the nodes. Services whose "scheduling_group" is in "groups" tolerate them. Changing them replaces the nodes. Default: none.',
+  });
+
+export const poolAvailabilityZonesSchema = z
+  .array(z.string({ error: 'the name of an availability zone' }), { error: 'a list of availability zones' })
+  .min(1, { error: 'at least one availability zone, or omit the key for all three' })
+  .refine(areDistinct, { error: 'each availability zone only once' })
+  .optional()
+  .meta({ description: `Those of the zone's "availabilityZones" that the pool uses. Default: all three.` });
+
+const securityGroupName = patternSchema(
+  /^[a-z][a-z0-9-]{0,30}$/,
+  'a name of at most 31 lower-case letters, digits and dashes, e.g. "database-clients"',
+).refine((name) => !/^sg-[0-9a-f]{8,}$/.test(name), {
+  error:
+    'a name from "network.securityGroups", not an id: a security group belongs to a VPC, and each zone creates its own VPC and groups',
+});
+
+export const poolSecurityGroupsSchema = z
+  .array(securityGroupName, { error: 'a list of names from "network.securityGroups"' })
+  .max(4, {
+    error: 'at most 4 security groups: AWS allows an interface 5, and every worker node has one already',
+  })
+  .refine(areDistinct, { error: 'each security group only once' })
+  .optional()
+  .meta({
+    description:
+      'Up to 4 more security groups for the nodes, from "network.securityGroups". Changing the list replaces the nodes. Default: none.',
+  });
+
+const rules = (description: string) =>
+  z
+    .array(trafficRuleSchema, { error: 'a list of rules, e.g. "- { cidr: 10.20.0.0/16, port: 5432 }"' })
+    .max(10)
+    .optional()
+    .meta({ description });
+
+export const securityGroupsSchema = z
+  .record(
+    securityGroupName,
+    z.strictObject({
+      ingress: rules('What may connect to the nodes. Default: nothing more.'),
+      egress: rules('What the nodes and their pods may connect to. Default: nothing more.'),
+    }),
+  )
+  .refine((groups) => Object.keys(groups).length <= 5, { error: 'at most 5 security groups' })
+  .optional()
+  .meta({
+    description:
+      'Security groups to create for pools, by name. The rules of a group that is written as {} are yours to manage. Default: none.',
+  });

@@ -35,6 +35,7 @@ import {
   directorSectionSchema,
   autoReplaceSettingsSchema,
   workerPoolsSchema,
+  type WorkerPool,
 } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
@@ -46,6 +47,8 @@ import {
   routesSchema,
   type OutsideRoute,
 } from './outside-networks.ts';
+import { securityGroupsSchema } from './pool-fields.ts';
+import { initialWorkerSlots, maxWorkerNodes } from '../layout/pool-slots.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -160,6 +163,7 @@ const network = z
     acl: aclSchema,
     egress: egressSchema,
     routes: routesSchema,
+    securityGroups: securityGroupsSchema,
     ipv6: unsupportedFeatureSchema('IPv6 is'),
   })
   .prefault({})
@@ -300,11 +304,12 @@ interface Fields {
   readonly network: {
     readonly cidr?: string | undefined;
     readonly routes?: readonly OutsideRoute[] | undefined;
+    readonly securityGroups?: object | undefined;
   };
   readonly region: string;
   readonly availabilityZones: readonly string[];
   readonly kubernetes: { readonly podCidr: string; readonly serviceCidr: string };
-  readonly workers: readonly { readonly count: number }[];
+  readonly workers: readonly WorkerPool[];
   readonly border: EtcdQuotaFields['border'] & { readonly publicPorts: readonly number[] };
   readonly director: EtcdQuotaFields['director'];
   readonly hosts?: { readonly cidr: string } | undefined;
@@ -329,6 +334,7 @@ const RULES: readonly (readonly [
   [['environment', 'zone', 'network', 'kubernetes'], rangeProblems],
   [['environment', 'zone', 'network', 'kubernetes'], routeProblems],
   [['workers', 'network', 'kubernetes'], workerProblems],
+  [['workers', 'network', 'kubernetes', 'availabilityZones'], poolProblems],
   [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
   [['border', 'https'], httpsProblems],
   [['border', 'director'], etcdQuotaProblems],
@@ -423,4 +429,22 @@ function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): 
   if (total <= room) return [];
   const message = `a range with a /24 for each of ${total} worker nodes; this range has room for ${room}`;
   return [{ path: ['kubernetes', 'podCidr'], message }];
+}
+
+function poolProblems(spec: Fields): CrossFieldError[] {
+  const unknown = (key: 'availabilityZones' | 'securityGroups', source: string, known: readonly string[]) =>
+    spec.workers.flatMap((pool, index) =>
+      (pool[key] ?? []).flatMap((name, at) => {
+        const message = `one of the zone's "${source}": ${known.join(', ') || 'it has none'}`;
+        return known.includes(name) ? [] : [{ path: ['workers', index, key, at], message }];
+      }),
+    );
+  const problems = [
+    ...unknown('availabilityZones', 'availabilityZones', spec.availabilityZones),
+    ...unknown('securityGroups', 'network.securityGroups', Object.keys(spec.network.securityGroups ?? {})),
+  ];
+  if (problems.length + workerProblems(spec).length > 0 || initialWorkerSlots(spec)) return problems;
+  const most = Math.floor(maxWorkerNodes(spec) / AVAILABILITY_ZONE_COUNT);
+  const message = `at most ${most} worker nodes in each availability zone, which has a third of the addresses of "network.cidr" and "kubernetes.podCidr"`;
+  return [{ path: ['workers'], message }];
 }

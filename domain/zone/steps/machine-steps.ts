@@ -28,6 +28,7 @@ import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { securityGroupRulesStep, securityGroupStep } from './rules.ts';
 import { persistentResourceSteps, persistentVolumeAndEniSettings } from './slot-steps.ts';
 import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
+import { poolSecurityGroupsNeededBy } from './pool-security-groups.ts';
 
 /** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
 export type RenderUserData = (config: MachineConfigInput) => string;
@@ -92,6 +93,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
     },
     after: [
       securityGroupRulesStep(role),
+      ...poolSecurityGroupsNeededBy(layout.spec, machine),
       ...egressRoutes(machine),
       ...(role === 'border' ? publicDnsStepIds(layout) : []),
     ],

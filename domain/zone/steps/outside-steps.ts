@@ -1,6 +1,6 @@
 /**
  * The resources for `network.routes` and `awsRoles`. A step's id contains everything that the zone file says about it,
- * so an update only ever creates and deletes them.
+ * so an update only ever creates and deletes them. It does the same for `network.securityGroups`, whose rules change in place.
  */
 import { SERVICE_ACCOUNT_KEY } from '../../pki/authorities.ts';
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
@@ -9,6 +9,7 @@ import type { ZoneLayout } from '../layout/layout.ts';
 import type { OutsideRoute } from '../spec/outside-networks.ts';
 import { certificateAuthorityStepId } from './access-steps.ts';
 import { routeTableStep, VPC_STEP } from './network-steps.ts';
+import { isPoolSecurityGroupStep, poolSecurityGroupSteps } from './pool-security-groups.ts';
 
 const STEP_ID_START = 'network/outside-';
 export const ISSUER_KEYS_STEP: StepName<'issuer-keys'> = 'access/issuer-keys';
@@ -17,7 +18,7 @@ export const ISSUER_KEYS_STEP: StepName<'issuer-keys'> = 'access/issuer-keys';
 export const connectionStep = (target: string): string => STEP_ID_START + target;
 
 export const isOutsideStep = (step: string): boolean =>
-  step.startsWith(STEP_ID_START) || step === ISSUER_KEYS_STEP;
+  step.startsWith(STEP_ID_START) || step === ISSUER_KEYS_STEP || isPoolSecurityGroupStep(step);
 
 export function outsideSteps(layout: ZoneLayout): PlannedStep[] {
   const steps = (layout.spec.network.routes ?? []).flatMap((route) => [
@@ -26,7 +27,11 @@ export function outsideSteps(layout: ZoneLayout): PlannedStep[] {
     ...routeSteps(layout, route),
   ]);
   // Routes with the same target share its connection.
-  return [...new Map(steps.map((step) => [step.step, step])).values(), ...issuerKeySteps(layout)];
+  return [
+    ...new Map(steps.map((step) => [step.step, step])).values(),
+    ...issuerKeySteps(layout),
+    ...poolSecurityGroupSteps(layout.spec),
+  ];
 }
 
 function attachmentSteps(

@@ -209,14 +209,23 @@ function withEgressRules(
   rules: SecurityGroupRuleSet,
 ): SecurityGroupRuleSet {
   if (role !== 'worker') return rules;
-  const egress = [...rules.egress];
-  for (const rule of (spec.network.egress ?? []).map(plannedEgressRule))
-    if (!hasRule(egress, rule)) egress.push(rule);
-  return { ...rules, egress };
+  return { ...rules, egress: withTrafficRules(rules.egress, spec.network.egress ?? [], 'network.egress') };
 }
 
-function plannedEgressRule(rule: EgressRule): PlannedSecurityGroupRule {
-  const all = allTrafficRule({ cidr: rule.cidr }, 'network.egress');
+/** Adds rules of the zone file to planned ones, without duplicates. */
+export function withTrafficRules(
+  planned: readonly PlannedSecurityGroupRule[],
+  more: readonly EgressRule[],
+  description: string,
+): PlannedSecurityGroupRule[] {
+  const all = [...planned];
+  for (const rule of more.map((one) => plannedTrafficRule(one, description)))
+    if (!hasRule(all, rule)) all.push(rule);
+  return all;
+}
+
+function plannedTrafficRule(rule: EgressRule, description: string): PlannedSecurityGroupRule {
+  const all = allTrafficRule({ cidr: rule.cidr }, description);
   const protocol = protocolOf(rule);
   const [fromPort, toPort] = portRangeOf(rule.port);
   return protocol === 'all' ? all : { ...all, protocol, fromPort, toPort };

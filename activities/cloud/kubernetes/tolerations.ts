@@ -1,0 +1,49 @@
+/**
+ * Lets a service tolerate the pool taints of the nodes that it is placed on. Tolerations are not planned with a roll,
+ * because a zone update can move a running service to nodes with other taints.
+ */
+import type { V1Node, V1StatefulSet, V1Toleration } from '@kubernetes/client-node';
+import { SERVICE_LABEL } from '../../../domain/discovery/values.ts';
+import { isPoolTaint, taintText } from '../../../domain/machines/taints.ts';
+import { GENERATION_LABEL, SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
+import { servicePlacementLabelKey } from '../../../domain/zone/spec/node-labels.ts';
+import type { connectKubernetes } from './client.ts';
+import { undefinedIf404 } from './errors.ts';
+
+type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core' | 'apps'>;
+
+const tolerationsFor = ({ spec, metadata }: V1Node): V1Toleration[] =>
+  (spec?.taints ?? [])
+    .filter((taint) => isPoolTaint(taint, metadata?.labels))
+    .map(({ key, value = '', effect }) => ({ key, value, effect }));
+
+const distinct = (all: readonly V1Toleration[]): V1Toleration[] => [
+  ...new Map(all.map((one) => [taintText({ key: '', effect: '', ...one }), one])).values(),
+];
+
+/** Adds the tolerations to a StatefulSet that is about to be created. A user's template has no placement, and gets none. */
+export async function addPoolTolerations(
+  { core }: Cluster,
+  service: string,
+  { spec }: V1StatefulSet,
+): Promise<void> {
+  const { items } = await core.listNode({ labelSelector: servicePlacementLabelKey(service) });
+  const [pod, wanted] = [spec?.template.spec, distinct(items.flatMap(tolerationsFor))];
+  if (pod && wanted.length > 0) pod.tolerations = [...(pod.tolerations ?? []), ...wanted];
+}
+
+/** Lets the future pods of a service run on a node. No pod restarts, because the update strategy is `OnDelete`. */
+export async function toleratePoolOfNode({ apps }: Cluster, service: string, node: V1Node): Promise<void> {
+  const wanted = tolerationsFor(node);
+  if (wanted.length === 0) return;
+  const namespace = SERVICES_NAMESPACE;
+  const labelSelector = `${SERVICE_LABEL}=${service},${GENERATION_LABEL}`;
+  for (const { metadata, spec } of (await apps.listNamespacedStatefulSet({ namespace, labelSelector }))
+    .items) {
+    const before = spec?.template.spec?.tolerations ?? [];
+    const tolerations = distinct([...before, ...wanted]);
+    if (tolerations.length === before.length) continue;
+    const body = { spec: { template: { spec: { tolerations } } } };
+    await undefinedIf404(apps.patchNamespacedStatefulSet({ name: metadata?.name ?? '', namespace, body }));
+  }
+}
