@@ -29,7 +29,6 @@ import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
 import { deleteStrandedPods } from './dead-machines.ts';
 import { requireOthersInServices, requireOutOfServices, requireInServices } from './kubernetes-services.ts';
-import { addPoolTolerations } from '../cloud/kubernetes/tolerations.ts';
 
 type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
@@ -59,7 +58,6 @@ export function serviceGenerationHandler(
         annotations: { [OPERATION_ANNOTATION]: owner.operation },
       });
       const cluster = connectKubernetesClients(access.kubernetes, signal);
-      await addPoolTolerations(cluster, plan.service, body);
       const created = await cluster.apps.createNamespacedStatefulSet({
         namespace: await namespaceOf(cluster, plan.service),
         body,

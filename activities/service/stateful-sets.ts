@@ -13,6 +13,7 @@ import {
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { type ApiServerConnection, namespaceOf } from './instance-pods.ts';
+import { toleratePoolsOfPlacement } from '../cloud/kubernetes/tolerations.ts';
 
 /** The StatefulSet of one generation of a service. */
 export interface ServiceStatefulSet {
@@ -124,10 +125,12 @@ export const creatorOperationId = ({ annotations }: ServiceStatefulSet): string 
 
 /** Updates a StatefulSet's replica count, annotations and pod template in one atomic patch. */
 export async function patchStatefulSet(
-  { apps }: KubernetesClients,
-  { name, namespace }: ServiceStatefulSet,
+  { apps, core }: KubernetesClients,
+  { name, namespace, ...set }: ServiceStatefulSet,
   { replicas, annotations, withdrawn }: StatefulSetPatch,
 ): Promise<void> {
+  if ((replicas ?? 0) > set.replicas && !set.isFromManifests)
+    await toleratePoolsOfPlacement({ apps, core }, name.replace(/-g\d+$/, ''));
   const body = {
     ...(annotations === undefined ? {} : { metadata: { annotations } }),
     spec: {

@@ -15,6 +15,10 @@ import { nodeAdmissionHandler } from '../../activities/node/node-handlers.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
+import { labelsForTaints, taintText } from '../../domain/machines/taints.ts';
+import { generationLabels } from '../../domain/services/kubernetes/objects.ts';
+import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';
+import { patchStatefulSet } from '../../activities/service/stateful-sets.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;
@@ -119,6 +123,30 @@ suite("activities of a zone's Temporal worker", () => {
     assert.equal(taken.metadata?.labels?.['zonewright.dev/pool'], undefined);
     await api().core.deleteNode({ name: NODE });
     await admission.delete(input);
+  });
+
+  test("a service tolerates the taints of its nodes' pool, and no others", async () => {
+    const own = { key: 'dedicated', value: 'batch', effect: 'NoExecute' };
+    const taints = [own, { key: 'maintenance', effect: 'NoSchedule' }];
+    await api().core.createNode({
+      body: { metadata: { name: NODE, labels: labelsForTaints([own]) }, spec: { taints } },
+    });
+    const labels = generationLabels('batch', { generation: 1 });
+    const template = { metadata: { labels }, spec: { containers: [{ name: 'a', image: 'a' }] } };
+    const tolerationsAfter = async (name, change) => {
+      const body = { metadata: { name, labels }, spec: { selector: { matchLabels: labels }, template } };
+      await api().apps.createNamespacedStatefulSet({ namespace: 'default', body });
+      await change();
+      return (
+        await api().apps.readNamespacedStatefulSet({ namespace: 'default', name })
+      ).spec.template.spec.tolerations.map(taintText);
+    };
+    const place = () => applyPlacement(api(), 'batch', { group: 'batch', nodes: { 'worker-0': INSTANCE } });
+    const grow = () =>
+      patchStatefulSet(api(), { name: 'batch-g2', namespace: 'default', replicas: 1 }, { replicas: 2 });
+    assert.deepEqual(await tolerationsAfter('batch-g1', place), ['dedicated=batch:NoExecute']);
+    assert.deepEqual(await tolerationsAfter('batch-g2', grow), ['dedicated=batch:NoExecute']);
+    await api().core.deleteNode({ name: NODE });
   });
 
   test('requires the probe pod to return its nonce and to resolve DNS names', async () => {

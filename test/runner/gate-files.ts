@@ -21,6 +21,7 @@ export const GATE_FILES = {
     'test/activities/secrets-key.test.ts': 0.3,
     'test/activities/service-secrets.test.ts': 0.5,
     'test/activities/paused-worker.test.ts': 0.7,
+    'test/activities/spot-launch.test.ts': 0.6,
     'test/activities/store.test.ts': 0.7,
     'test/agents/api-proxy.test.ts': 0.5,
     'test/agents/control-plane.test.ts': 1.5,

@@ -13,7 +13,7 @@ import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
 import type { connectKubernetes } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
 import { isDedicatedNode } from '../../../domain/machines/taints.ts';
-import { toleratePoolOfNode } from './tolerations.ts';
+import { toleratePoolsOfNodes } from './tolerations.ts';
 
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core' | 'apps'>;
 type Labels = Readonly<Record<string, string>>;
@@ -57,7 +57,7 @@ export async function applyPlacement(
   placement: Placement | undefined,
 ): Promise<void> {
   for (const { node, group = null } of await misplaced(cluster, service, placement)) {
-    if (group !== null) await toleratePoolOfNode(cluster, service, node);
+    if (group !== null) await toleratePoolsOfNodes(cluster, service, [node]);
     await label(cluster, node, { [servicePlacementLabelKey(service)]: group });
   }
 }
@@ -123,6 +123,6 @@ export async function labelReplacementNodes(
     const key = servicePlacementLabelKey(service);
     const value = isOn ? (labelsOf(leaving)[key] ?? null) : null;
     const node = await undefinedIf404(label(cluster, { metadata: { name } }, { [key]: value }));
-    if (node && isOn) await toleratePoolOfNode(cluster, service, node);
+    if (node && isOn) await toleratePoolsOfNodes(cluster, service, [node]);
   }
 }

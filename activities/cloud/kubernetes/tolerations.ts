@@ -2,7 +2,7 @@
  * Lets a service tolerate the pool taints of the nodes that it is placed on. Tolerations are not planned with a roll,
  * because a zone update can move a running service to nodes with other taints.
  */
-import type { V1Node, V1StatefulSet, V1Toleration } from '@kubernetes/client-node';
+import type { V1Node, V1Toleration } from '@kubernetes/client-node';
 import { SERVICE_LABEL } from '../../../domain/discovery/values.ts';
 import { isPoolTaint, taintText } from '../../../domain/machines/taints.ts';
 import { GENERATION_LABEL, SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
@@ -21,20 +21,19 @@ const distinct = (all: readonly V1Toleration[]): V1Toleration[] => [
   ...new Map(all.map((one) => [taintText({ key: '', effect: '', ...one }), one])).values(),
 ];
 
-/** Adds the tolerations to a StatefulSet that is about to be created. A user's template has no placement, and gets none. */
-export async function addPoolTolerations(
-  { core }: Cluster,
-  service: string,
-  { spec }: V1StatefulSet,
-): Promise<void> {
-  const { items } = await core.listNode({ labelSelector: servicePlacementLabelKey(service) });
-  const [pod, wanted] = [spec?.template.spec, distinct(items.flatMap(tolerationsFor))];
-  if (pod && wanted.length > 0) pod.tolerations = [...(pod.tolerations ?? []), ...wanted];
+/** Call this before a StatefulSet grows. */
+export async function toleratePoolsOfPlacement(cluster: Cluster, service: string): Promise<void> {
+  const { items } = await cluster.core.listNode({ labelSelector: servicePlacementLabelKey(service) });
+  await toleratePoolsOfNodes(cluster, service, items);
 }
 
-/** Lets the future pods of a service run on a node. No pod restarts, because the update strategy is `OnDelete`. */
-export async function toleratePoolOfNode({ apps }: Cluster, service: string, node: V1Node): Promise<void> {
-  const wanted = tolerationsFor(node);
+/** Lets the future pods of a service run on these nodes. No pod restarts, because the update strategy is `OnDelete`. */
+export async function toleratePoolsOfNodes(
+  { apps }: Cluster,
+  service: string,
+  nodes: readonly V1Node[],
+): Promise<void> {
+  const wanted = nodes.flatMap(tolerationsFor);
   if (wanted.length === 0) return;
   const namespace = SERVICES_NAMESPACE;
   const labelSelector = `${SERVICE_LABEL}=${service},${GENERATION_LABEL}`;

@@ -37,6 +37,11 @@ export class AwsProxyControl {
     await this.#send('DELETE', 'faults');
   }
 
+  /** Makes the launches that match fail for lack of capacity. An empty list restores it. */
+  async exhaust(exhausted: readonly object[]): Promise<void> {
+    await this.#send('POST', 'capacity', { exhausted });
+  }
+
   /** Changes the account's quotas. */
   async quotas(changed: Partial<Quotas>): Promise<void> {
     await this.#send('POST', 'quotas', changed);
