@@ -4,7 +4,7 @@
  */
 import type { V1Node, V1Toleration } from '@kubernetes/client-node';
 import { SERVICE_LABEL } from '../../../domain/discovery/values.ts';
-import { isPoolTaint, taintText } from '../../../domain/machines/taints.ts';
+import { isPoolTaint } from '../../../domain/machines/taints.ts';
 import { GENERATION_LABEL, SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
 import { servicePlacementLabelKey } from '../../../domain/zone/spec/node-labels.ts';
 import type { connectKubernetes } from './client.ts';
@@ -18,7 +18,7 @@ const tolerationsFor = ({ spec, metadata }: V1Node): V1Toleration[] =>
     .map(({ key, value = '', effect }) => ({ key, value, effect }));
 
 const distinct = (all: readonly V1Toleration[]): V1Toleration[] => [
-  ...new Map(all.map((one) => [taintText({ key: '', effect: '', ...one }), one])).values(),
+  ...new Map(all.map((one) => [[one.key, one.value, one.effect].join(), one])).values(),
 ];
 
 /** Call this before a StatefulSet grows. */
@@ -35,14 +35,16 @@ export async function toleratePoolsOfNodes(
 ): Promise<void> {
   const wanted = nodes.flatMap(tolerationsFor);
   if (wanted.length === 0) return;
-  const namespace = SERVICES_NAMESPACE;
   const labelSelector = `${SERVICE_LABEL}=${service},${GENERATION_LABEL}`;
-  for (const { metadata, spec } of (await apps.listNamespacedStatefulSet({ namespace, labelSelector }))
-    .items) {
+  for (const { metadata, spec } of (
+    await apps.listNamespacedStatefulSet({ namespace: SERVICES_NAMESPACE, labelSelector })
+  ).items) {
     const before = spec?.template.spec?.tolerations ?? [];
     const tolerations = distinct([...before, ...wanted]);
     if (tolerations.length === before.length) continue;
     const body = { spec: { template: { spec: { tolerations } } } };
-    await undefinedIf404(apps.patchNamespacedStatefulSet({ name: metadata?.name ?? '', namespace, body }));
+    await undefinedIf404(
+      apps.patchNamespacedStatefulSet({ name: metadata?.name ?? '', namespace: SERVICES_NAMESPACE, body }),
+    );
   }
 }
