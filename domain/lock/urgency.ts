@@ -5,7 +5,6 @@
 import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
 import type { LockRequest, OperationLiveness } from './leases.ts';
-import { isForSpotInterruption } from '../zone/operations/spot.ts';
 
 export const MAKE_WAY_REASON = 'urgent work needs the zone lock';
 
@@ -22,6 +21,10 @@ export const URGENT_WAITS = {
   rollbackMs: 3 * MINUTE,
 };
 export type UrgentWaits = typeof URGENT_WAITS;
+
+/** True for the input of an operation that SpotInterruption starts. */
+export const isForSpotInterruption = (input: object): boolean =>
+  'interrupted' in input || 'terminatesAt' in input;
 
 /** Decides from an operation's input. The client sets `urgent` for a rollback, and to replace a machine that is down. */
 export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgent' | 'interrupts'> {

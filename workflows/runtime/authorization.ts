@@ -32,7 +32,7 @@ import {
 } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
 import type { OperationStatus } from './status.ts';
-import { isForSpotInterruption } from '../../domain/zone/operations/spot.ts';
+import { isForSpotInterruption } from '../../domain/lock/urgency.ts';
 
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';

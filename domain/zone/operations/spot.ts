@@ -25,10 +25,6 @@ export interface InterruptedNode extends SpotNode {
 export const hasSpotPool = ({ workers }: Pick<ZoneSpec, 'workers'>): boolean =>
   workers.some(({ spot }) => spot);
 
-/** True for the input of an operation that SpotInterruption starts. */
-export const isForSpotInterruption = (input: object): boolean =>
-  'interrupted' in input || 'terminatesAt' in input;
-
 export const SPOT_WATCH_WORKFLOW_TYPE = 'SpotWatch';
 export const spotWatchWorkflowId = (zone: string): string => `spot-watch-${zone}`;
 
