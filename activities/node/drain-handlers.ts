@@ -4,14 +4,16 @@ import { NotYet } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { connectKubernetes } from '../cloud/kubernetes/client.ts';
 import { patchNode } from '../cloud/kubernetes/nodes.ts';
-import { chooseReplacementNodes, labelReplacementNodes } from '../cloud/kubernetes/placements.ts';
+import { labelReplacementNodes } from '../cloud/kubernetes/placements.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import type { HandlerSettings, ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { listStandIns } from '../service/stand-in-sets.ts';
 import { withDrainLock } from './drain-lock.ts';
-import { nodeCordonHandler, nodeDeregistrationHandler, SUCCESSORS, successorsIn } from './node-handlers.ts';
-import { lacksRoom, stopStandIn } from './stand-ins.ts';
+import { nodeCordonHandler, nodeDeregistrationHandler } from './node-handlers.ts';
+import { lacksRoom } from './stand-ins.ts';
+import { stopStandIn } from '../service/stop-stand-ins.ts';
+import { chooseReplacementNodes, SUCCESSORS, successorsIn } from './successors.ts';
 
 /** Cordons one node at a time. Otherwise two nodes could choose each other, or the same node, as their successor. */
 export function serialCordonHandler(
@@ -38,7 +40,7 @@ export async function addMissingSuccessors(
 ): Promise<void> {
   const cluster = connectKubernetes(kubernetes, signal);
   const known = successorsIn(node);
-  const all = { ...(await chooseReplacementNodes(cluster, node)), ...known };
+  const all = { ...(await chooseReplacementNodes(cluster, node, true)), ...known };
   if (Object.keys(all).length > Object.keys(known).length)
     await patchNode(kubernetes, node, { annotations: { [SUCCESSORS]: JSON.stringify(all) } }, signal);
   await labelReplacementNodes(cluster, node, all, true);

@@ -22,9 +22,10 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { retryWithinAttempt, type RetryOptions } from '../runtime/polling.ts';
 import { addMissingSuccessors } from './drain-handlers.ts';
-import { advanceEvictions, type EvictionStatus } from './evictions.ts';
+import { advanceEvictions } from './evictions.ts';
 import { leaveLoadBalancers } from './load-balancers.ts';
 import { advanceStandIns, type StandInOptions } from './stand-ins.ts';
+import type { EvictionStatus } from '../service/pod-draining.ts';
 
 export interface DrainInput extends PlannedNodeIdentity, StandInOptions {
   /** UID of the Node object when the operation first read it. */

@@ -1,10 +1,6 @@
 /** Evicts pods. A service instance is first deregistered, and drained of its connections. */
 import type { V1Pod } from '@kubernetes/client-node';
-import {
-  INSTANCE_NUMBER_LABEL,
-  SERVING_PORT_ANNOTATION,
-  SERVICE_LABEL,
-} from '../../domain/discovery/values.ts';
+import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import {
   budgetsMatchingPod,
   evictionRefusal,
@@ -14,7 +10,6 @@ import {
   podTerminationDeadline,
   blockerIfStuckTerminating,
   planDeregistrations,
-  type BlockedPod,
   BEFORE_TERMINATION_MS,
   type InstanceDrainAction,
 } from '../../domain/zone/kubernetes/drain.ts';
@@ -26,31 +21,18 @@ import {
 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes } from '../cloud/kubernetes/client.ts';
 import {
-  annotatePod,
   listDisruptionBudgets,
   listServicePods,
   podNameOf,
   summarizePod,
-  UNROUTED_ANNOTATION,
   setPodDeregistered,
   type KubernetesApis,
 } from '../cloud/kubernetes/pods.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import type { ServicesAccess } from '../service/access.ts';
-import { checkDrainProgress } from '../service/draining.ts';
-import type { ServiceRouting } from '../service/routing.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
-import { mayBeInServices } from '../service/kubernetes-services.ts';
 import { withDrainLock } from './drain-lock.ts';
-
-/** Status of a pod after an eviction request. Empty if the pod is gone. */
-export interface EvictionStatus {
-  readonly blocked?: BlockedPod;
-  /** When the pod's grace or drain period ends, ISO 8601. */
-  readonly until?: string;
-  /** The Retry-After delay requested by an overloaded API server. */
-  readonly pauseMs?: number;
-}
+import { blockedByRouters, drainStatus, type EvictionStatus } from '../service/pod-draining.ts';
 
 export interface EvictionOptions {
   /** Id of the operation, recorded on the service instances that it deregisters. */
@@ -198,32 +180,3 @@ async function deregisterWithinBudget(
     return steps;
   });
 }
-
-/** Returns what a deregistered service instance is waiting for, or `undefined` once it can have no more requests. */
-export async function drainStatus(
-  cluster: KubernetesApis,
-  pod: V1Pod,
-  routing: ServiceRouting,
-): Promise<EvictionStatus | undefined> {
-  // A service without a definition is not routed.
-  if (routing.definition === undefined) return undefined;
-  const { labels = {}, annotations = {} } = pod.metadata ?? {};
-  const known = annotations[UNROUTED_ANNOTATION];
-  const number = Number(labels[INSTANCE_NUMBER_LABEL]);
-  const { because, note, until } = checkDrainProgress(
-    routing,
-    [number],
-    known,
-    routing.definition.drainSeconds,
-  );
-  if (note !== known) await annotatePod(cluster, podNameOf(pod), { [UNROUTED_ANNOTATION]: note ?? null });
-  if (because === undefined)
-    return SERVING_PORT_ANNOTATION in annotations && mayBeInServices(pod.status ?? {})
-      ? blockedByRouters(pod, 'Kubernetes Services may still send it requests')
-      : undefined;
-  return until === undefined ? blockedByRouters(pod, because) : { until };
-}
-
-const blockedByRouters = (pod: V1Pod, because: string): EvictionStatus => ({
-  blocked: { pod: summarizePod(pod).pod, by: 'routers', because },
-});

@@ -19,15 +19,12 @@ import {
   nodeUid,
   nodeNotReadyReason,
 } from '../cloud/kubernetes/nodes.ts';
-import {
-  labelReplacementNodes,
-  chooseReplacementNodes,
-  type ReplacementNodes,
-} from '../cloud/kubernetes/placements.ts';
+import { labelReplacementNodes } from '../cloud/kubernetes/placements.ts';
 import { podNameOf, listPodsOnNode, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
 import { syncHostPortIngressIps } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import { returnToLoadBalancers } from './load-balancers.ts';
+import { chooseReplacementNodes, SUCCESSORS, successorsIn } from './successors.ts';
 
 type Plan = PlanOf<'node'>;
 
@@ -119,10 +116,8 @@ type CordonPlan = PlanOf<'node-cordon'>;
 /** Annotation suffix for a node that was already cordoned before the operation. The undo leaves it cordoned. */
 const ALREADY_CORDONED = ' (it was cordoned before)';
 
-/** Annotation that lists the nodes taking over this node's services: `ReplacementNodes` as JSON. */
-export const SUCCESSORS = 'zonewright.dev/successors';
-export const successorsIn = ({ metadata }: V1Node): ReplacementNodes =>
-  JSON.parse(metadata?.annotations?.[SUCCESSORS] ?? '{}') as ReplacementNodes;
+/** The id of a SpotInterruption workflow, which drains without the zone lock. */
+const isSpotDrain = (operation: string): boolean => operation.startsWith('spot-');
 
 /**
  * Handler that cordons a node. The same patch records the operation, so only that operation uncordons it.
@@ -151,7 +146,9 @@ export const nodeCordonHandler = (
       // Keep the successors that a terminated operation chose.
       [SUCCESSORS]:
         node.metadata?.annotations?.[SUCCESSORS] ??
-        JSON.stringify(await chooseReplacementNodes(connectKubernetes(access, signal), node)),
+        JSON.stringify(
+          await chooseReplacementNodes(connectKubernetes(access, signal), node, isSpotDrain(owner.operation)),
+        ),
     };
     await patchNode(access, node, { annotations, unschedulable: true }, signal);
     return { id: nodeUid(node) };
@@ -160,7 +157,10 @@ export const nodeCordonHandler = (
   async complete(ref, plan, { signal }) {
     const node = await readNodeOfInstance(access, plan, signal);
     if (node) await labelReplacementNodes(connectKubernetes(access, signal), node, successorsIn(node), true);
-    return ref;
+    const ids = Object.entries(successorsIn(node ?? {})).map(
+      ([service, name]) => [service, name.split('.')[0] ?? ''] as const,
+    );
+    return ids.length === 0 ? ref : { ...ref, successors: Object.fromEntries(ids) };
   },
 
   async remove(ref, plan, { signal }) {

@@ -1,31 +1,23 @@
 /** Starts stand-ins before a drain evicts their originals, and stops them once those serve on other nodes. */
 import type { V1Pod } from '@kubernetes/client-node';
 import { isStandIn } from '../../domain/services/kubernetes/stand-ins.ts';
-import { truncate } from '../../domain/text/truncate.ts';
 import { httpStatusOfKubernetesError, kubernetesErrorReason } from '../cloud/kubernetes/errors.ts';
-import {
-  listDisruptionBudgets,
-  podNameOf,
-  setPodDeregistered,
-  summarizePod,
-  whyPodIsDown,
-  type KubernetesApis,
-} from '../cloud/kubernetes/pods.ts';
+import { listDisruptionBudgets, summarizePod, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import type { ServicesAccess } from '../service/access.ts';
-import { readEffectiveRouting } from '../service/current-routing.ts';
 import {
   createStandIn,
   deleteStandIn,
   findStandInCandidates,
   giveUpStandIn,
-  instanceNumberOf,
   listStandIns,
   renewStandIn,
   serves,
   type StandIn,
   type StandInCandidate,
 } from '../service/stand-in-sets.ts';
-import { drainStatus, type EvictionOptions, type EvictionStatus } from './evictions.ts';
+import type { EvictionOptions } from './evictions.ts';
+import type { EvictionStatus } from '../service/pod-draining.ts';
+import { isRouted, stopStandIn, whyDown } from '../service/stop-stand-ins.ts';
 
 export interface StandInOptions extends EvictionOptions {
   readonly node: string;
@@ -101,7 +93,7 @@ async function advance(drain: Drain, standIn: StandIn): Promise<EvictionStatus |
   if (Date.now() > standIn.renewedAt + RENEW_MS) await renewStandIn(cluster, standIn);
   if (original?.spec?.nodeName === node && !isSurplus)
     return serves(original) ? holdOriginal(drain, standIn, original) : undefined;
-  // The stand-in may have taken the only place, for example because of a host port.
+  // The stand-in may have taken the only place that has enough CPU or memory.
   if (isOptional && lacksRoom(original) && pod?.spec?.nodeName) {
     await deleteStandIn(cluster, standIn);
     return undefined;
@@ -132,40 +124,7 @@ async function holdOriginal(
     : held(original, `waiting for its stand-in to serve: ${await whyDown(cluster, pod)}`);
 }
 
-/** Deregisters, drains and deletes a stand-in, once its original serves. Returns `undefined` when it is deleted. */
-export async function stopStandIn(
-  { cluster, access, operation }: Pick<Drain, 'cluster' | 'access' | 'operation'>,
-  standIn: StandIn,
-): Promise<EvictionStatus | undefined> {
-  const { pod, original, service, isSurplus, namespace, originalName } = standIn;
-  if (pod?.spec?.nodeName) {
-    if (!summarizePod(pod).withdrawn) {
-      if (!isSurplus && !(await isRouted(access, service, original))) {
-        const because = `its stand-in stays until it serves again: ${await whyDown(cluster, original)}`;
-        return { blocked: { pod: `${namespace}/${originalName}`, by: 'routers', because } };
-      }
-      await setPodDeregistered(cluster, podNameOf(pod), operation);
-      return {};
-    }
-    const wait = await drainStatus(cluster, pod, await readEffectiveRouting(access, service));
-    if (wait) return wait;
-  }
-  await deleteStandIn(cluster, standIn);
-  return undefined;
-}
-
-async function isRouted(access: ServicesAccess, service: string, pod: V1Pod | undefined): Promise<boolean> {
-  if (pod === undefined || !serves(pod)) return false;
-  const { hosts, definition } = await readEffectiveRouting(access, service);
-  return definition === undefined || hosts.has(instanceNumberOf(pod));
-}
-
 export const lacksRoom = (pod: V1Pod | undefined): boolean =>
   pod !== undefined &&
   !pod.spec?.nodeName &&
   Date.now() > Number(pod.metadata?.creationTimestamp) + NO_ROOM_MS;
-
-const whyDown = async ({ core }: KubernetesApis, pod: V1Pod | undefined): Promise<string> =>
-  pod === undefined
-    ? 'Kubernetes has not created the pod'
-    : truncate(await whyPodIsDown(core, { ...podNameOf(pod), status: pod.status ?? {} }), 160);

@@ -6,12 +6,12 @@ import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { currentServicesRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { isAssignedOrStandbyNode } from '../../domain/services/plan/placement.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import type { SecretGroup } from './service-secrets.ts';
+import { isEligibleNode } from '../../domain/services/state/successors.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 
@@ -32,15 +32,14 @@ export async function servicesPlacedOnMachine(
 ): Promise<readonly PlacedService[]> {
   if (role !== 'worker') return [];
   const { manifest, stored } = await readZoneServices(s3, { bucket, zone }, signal);
-  const needing = Object.entries(currentServicesRecord(manifest, stored?.record).services).filter(
+  const record = currentServicesRecord(manifest, stored?.record);
+  const needing = Object.entries(record.services).filter(
     ([, one]) => credentialsOf(one).length + secretsOf(one).length > 0,
   );
   if (needing.length === 0) return [];
   const { workers } = zoneStateOf(manifest, stored?.record);
   return needing.flatMap(([service, recorded]) =>
-    recorded.placement && isAssignedOrStandbyNode(service, recorded.placement, workers, instanceId)
-      ? [{ service, recorded }]
-      : [],
+    isEligibleNode(record, service, workers, instanceId) ? [{ service, recorded }] : [],
   );
 }
 

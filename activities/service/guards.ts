@@ -1,5 +1,6 @@
 import { NotYet } from '../../domain/errors.ts';
 import { outdatedRouters, type ServiceRouting } from './routing.ts';
+import { isStandInNumber } from '../../domain/discovery/traffic.ts';
 
 const DELAY_MS = 1_000;
 
@@ -17,7 +18,9 @@ export function requireSafeToDeregister(
   keep: number,
 ): void {
   requireRoutingNotFrozen(service, routing);
-  const others = [...routing.hosts.keys()].filter((number) => !leaving.includes(number)).length;
+  const others = [...routing.hosts.keys()].filter(
+    (number) => !leaving.includes(number) && !isStandInNumber(number),
+  ).length;
   if (others < keep)
     throw new NotYet(
       `waiting until ${keep} other instances of "${service}" are registered (currently ${others})`,

@@ -13,6 +13,7 @@ import {
   type InstancePod,
 } from './instance-pods.ts';
 import type { ServiceInstanceRange } from './instances.ts';
+import { isStandInNumber } from '../../domain/discovery/traffic.ts';
 
 const DELAY_MS = 250;
 /** The time that kube-proxy and ingress controllers get to drop an endpoint. */
@@ -31,7 +32,9 @@ const requireEndpoints =
       await listInstancePods(connection, instances.service),
       instanceNumbers(instances),
     ];
-    const { length } = pods.filter((pod) => isEndpoint(pod) && numbers.includes(pod.number) === among);
+    const { length } = pods.filter(
+      (pod) => isEndpoint(pod) && !isStandInNumber(pod.number) && numbers.includes(pod.number) === among,
+    );
     if (length < wanted)
       throw new NotYet(
         `waiting until ${wanted - length} more pods of "${instances.service}" are ready`,

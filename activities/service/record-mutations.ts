@@ -1,10 +1,9 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import { sha256Hex } from '../../domain/hash.ts';
+import { sha256Hex, isEqualJson } from '../../domain/hash.ts';
 import {
   currentServicesRecord,
   zoneStateOf,
-  servicesWithReplacedNodes,
   recordedServiceSpecs,
 } from '../../domain/services/plan/zone-state.ts';
 import {
@@ -32,6 +31,7 @@ import {
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { committedSpecOf } from '../../domain/services/state/restored.ts';
+import { successorsAfterChange, withMovedServices } from '../../domain/services/state/successors.ts';
 
 export interface ServicesRecordUpdate extends ZoneServicesLocation {
   readonly at: string;
@@ -41,16 +41,26 @@ export interface ServicesRecordUpdate extends ZoneServicesLocation {
   readonly revisedBy?: Pick<Revision, 'actor' | 'reason'>;
 }
 
+interface ServicesMove extends ZoneServicesLocation {
+  readonly at: string;
+  /** By service, the instance id of the node that takes over. */
+  readonly successors?: Readonly<Record<string, string>>;
+}
+
 /** Updates a zone's services record. Users and planners read it, but the cluster is the source of truth. */
 export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
-  /** Updates the recorded placement of services whose worker nodes have been removed. */
+  /** Notes the `successors` of a drained node, and updates the placement of services whose worker nodes have been removed. */
   'services.moved': asActivity(
     'record the service placement',
-    async ({ at, ...name }: ZoneServicesLocation & { readonly at: string }) => {
+    async ({ at, successors, ...name }: ServicesMove) => {
       const { manifest, stored } = await readZoneServices(s3, name, Context.current().cancellationSignal);
-      const moved = servicesWithReplacedNodes(zoneStateOf(manifest, stored?.record));
-      if (stored === undefined || Object.keys(moved).length === 0) return;
-      const next = { ...stored.record, updatedAt: at, services: { ...stored.record.services, ...moved } };
+      const current = currentServicesRecord(manifest, stored?.record);
+      const moved = {
+        ...current,
+        ...withMovedServices(current, zoneStateOf(manifest, current).workers, successors),
+      };
+      if (stored === undefined || isEqualJson(moved, current)) return;
+      const next = { ...moved, updatedAt: at };
       await writeIfUnchanged(
         s3,
         { bucket: name.bucket, key: servicesRecordKey(name.zone) },
@@ -101,10 +111,12 @@ export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       const signal = Context.current().cancellationSignal;
       const { manifest, stored } = await readZoneServices(s3, name, signal);
       const current = currentServicesRecord(manifest, stored?.record);
+      const changed = applyChanges(current.services, services);
       const next: ServicesRecord = {
         ...current,
         updatedAt: at,
-        services: applyChanges(current.services, services),
+        services: changed,
+        successors: successorsAfterChange(current, changed),
       };
       const key = { bucket: name.bucket, key: servicesRecordKey(name.zone) };
       await writeIfUnchanged(s3, key, next, stored?.etag);

@@ -8,12 +8,18 @@ import type { ServicesAccess } from './access.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { checkDrainProgress } from './draining.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
-import { outdatedRouters, registeredAddressMatchesPodIp, type ServiceRouting } from './routing.ts';
+import {
+  outdatedRouters,
+  registeredAddressMatchesPodIp,
+  type ServiceRouting,
+  isInRouters,
+} from './routing.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
+import { FIRST_STAND_IN_NUMBER, isStandInNumber } from '../../domain/discovery/traffic.ts';
 
 const DELAY_MS = 1_000;
 
@@ -93,7 +99,8 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       listInstancePods(cluster(), service),
       readEffectiveRouting(access, service),
     ]);
-    const sets = routing.hosts.size < before ? await listStatefulSets(cluster(), service) : [];
+    const serving = [...routing.hosts.keys()].filter((number) => !isStandInNumber(number)).length;
+    const sets = serving < before ? await listStatefulSets(cluster(), service) : [];
     // An autoscaler may have removed instances since they were counted.
     const atLeast = sets.some(({ isFromManifests }) => isFromManifests)
       ? Math.min(
@@ -102,13 +109,12 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
         )
       : before;
     const late = outdatedRouters(routing);
-    if (routing.hosts.size >= atLeast)
-      return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
+    if (serving >= atLeast) return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
     const unhealthy = pods.find(({ isUp }) => !isUp);
     const why = unhealthy
       ? `${unhealthy.name}: ${await whyPodIsDown(cluster().core, unhealthy)}`
       : 'the other instances are not created yet';
-    return `${routing.hosts.size} of ${atLeast} instances of ${service} are serving (${why})`;
+    return `${serving} of ${atLeast} instances of ${service} are serving (${why})`;
   };
   return {
     /**
@@ -196,7 +202,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
           if (frozenSince !== undefined) return { cut: [], frozenSince };
           const { because, note, open } = checkDrainProgress(
             routing,
-            going.flatMap(instanceNumbers),
+            withDroppedStandIns(routing, going.flatMap(instanceNumbers)),
             lastDrainState(),
             drainSeconds,
           );
@@ -207,6 +213,12 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     ),
   };
 };
+
+/** Adds the stand-ins that the routers have dropped with their originals. `service.settle` drains the others. */
+const withDroppedStandIns = (routing: ServiceRouting, numbers: readonly number[]): number[] => [
+  ...numbers,
+  ...numbers.map((number) => FIRST_STAND_IN_NUMBER + number).filter((one) => !isInRouters(routing, one)),
+];
 
 /** Reads the drain state (routing revision and deadline), which attempts pass on in their heartbeat details. */
 const lastDrainState = (): string | undefined =>

@@ -22,6 +22,7 @@ import {
 } from './stateful-sets.ts';
 import { changeTrafficSplit, trafficMutations } from './traffic.ts';
 import { deleteStrandedPods } from './dead-machines.ts';
+import { stopSurplusStandIns } from './stop-stand-ins.ts';
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
@@ -88,6 +89,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         readonly minAvailable?: number | 'no budget';
       }) => {
         const api = cluster();
+        await stopSurplusStandIns(access, service, api.signal);
         for (const generation of stopped) {
           const set = await readStatefulSet(api, service, generation);
           if (!set) continue;

@@ -101,19 +101,22 @@ export async function findStandInCandidates(
     const [set, ...others] = sets.filter(
       ({ metadata, spec }) => metadata?.labels?.[SERVICE_LABEL] === service && spec?.replicas !== 0,
     );
-    // In an unfinished roll, the routers would take every stand-in for the new version.
+    // In an unfinished roll, routers before 0.4.0 would take every stand-in for the new version.
     if (!set?.spec || others.length > 0 || set.spec.template.spec?.nodeName) return [];
     const need = standInNeed(view, set.spec.replicas ?? 0, budgets, isUrgent);
     return need === undefined ? [] : [{ pod, service, set, need }];
   });
 }
 
+/** The data volume, what is in it, and its parent. */
+const DATA_PATHS = /^\/srv(\/?$|\/data(\/|$))/;
+
 /** A stand-in for such a pod would serve without its data. */
 const writesToDataVolume = ({ spec }: V1Pod): boolean =>
   (spec?.containers ?? [])
     .flatMap(({ volumeMounts = [] }) => volumeMounts.filter(({ readOnly }) => readOnly !== true))
     .some(({ name }) =>
-      spec?.volumes?.some((one) => one.name === name && `${one.hostPath?.path}/`.startsWith('/srv/data/')),
+      spec?.volumes?.some((one) => one.name === name && DATA_PATHS.test(one.hostPath?.path ?? '')),
     );
 
 /** The StatefulSet has no service label, so it does not count as a generation. It is deleted with its generation. */
@@ -170,12 +173,15 @@ export async function listStandIns(cluster: KubernetesApis, node?: string): Prom
     namespace: SERVICES_NAMESPACE,
     labelSelector: NAMESPACE_LABEL,
   });
-  const all = await listSets(
-    cluster,
-    [SERVICES_NAMESPACE, ...markers.items.map(markedNamespace)],
-    STAND_IN_LABEL,
-  );
-  const sets = all.filter(({ metadata }) => node === undefined || metadata?.annotations?.[NODE] === node);
+  const all = await listStandInsIn(cluster, [SERVICES_NAMESPACE, ...markers.items.map(markedNamespace)]);
+  return all.filter((one) => node === undefined || one.node === node);
+}
+
+export async function listStandInsIn(
+  cluster: KubernetesApis,
+  namespaces: readonly string[],
+): Promise<StandIn[]> {
+  const sets = await listSets(cluster, namespaces, STAND_IN_LABEL);
   if (sets.length === 0) return [];
   const names = sets.flatMap((set) => [originalNameOf(set), ...podNamesOf(set)]);
   const [pods, generations] = await Promise.all([

@@ -2,6 +2,7 @@
 import { instanceOfServer } from '../../domain/discovery/haproxy-servers.ts';
 import type { RequestCount, RollCounts, ServiceRoutes } from '../../domain/discovery/values.ts';
 import type { HaproxyServerState, HaproxyState } from './haproxy-process.ts';
+import { isOldInstance } from '../../domain/discovery/traffic.ts';
 
 /** How much of the time before a roll its old instances are judged by. */
 const EARLIER_MS = 60_000;
@@ -78,7 +79,7 @@ export class RequestCounter {
     this.#rolls = new Map();
     for (const [service, { scheme, traffic }] of services) {
       if (scheme === 'tcp' || traffic?.countAs === undefined) continue;
-      const isOld = (one: Activity): boolean => one.service === service && one.number < traffic.first;
+      const isOld = (one: Activity): boolean => one.service === service && isOldInstance(one.number, traffic);
       const roll = known.get(traffic.countAs) ?? {
         earlier: new Tally(),
         old: new Tally(),

@@ -25,6 +25,14 @@ export const trafficSplitSchema: z.ZodType<TrafficSplit> = z.object({
   before: z.lazy(() => trafficSplitSchema).optional(),
 });
 
+/** A drain's stand-in has this number plus that of its original. */
+export const FIRST_STAND_IN_NUMBER = 900_000_000;
+export const isStandInNumber = (number: number): boolean => number >= FIRST_STAND_IN_NUMBER;
+
+/** A stand-in is on the same side of a split as its original. */
+export const isOldInstance = (number: number, { first }: Pick<TrafficSplit, 'first'>): boolean =>
+  number % FIRST_STAND_IN_NUMBER < first;
+
 /** In a service's description, says that the border and all routers support traffic splits. */
 export const SPLITS_TRAFFIC = 'traffic splits';
 
@@ -37,11 +45,11 @@ export function instanceWeights(
   split?: TrafficSplit,
 ): ReadonlyMap<number, number> {
   if (split === undefined) return new Map(numbers.map((number) => [number, 1]));
-  const { first, percent, before } = split;
-  const next = numbers.filter((number) => number >= first);
+  const { percent, before } = split;
+  const next = numbers.filter((number) => !isOldInstance(number, split));
   const old = [
     ...instanceWeights(
-      numbers.filter((number) => number < first),
+      numbers.filter((number) => isOldInstance(number, split)),
       before,
     ).keys(),
   ];
@@ -49,7 +57,7 @@ export function instanceWeights(
     return instanceWeights([...old, ...next]);
   if (percent === 0 || percent === 100) return instanceWeights(percent === 0 ? old : next);
   const [ofOld, ofNext] = weightsInRatio((percent / next.length) * (old.length / (100 - percent)));
-  return new Map([...old, ...next].map((number) => [number, number < first ? ofOld : ofNext]));
+  return new Map([...old, ...next].map((number) => [number, isOldInstance(number, split) ? ofOld : ofNext]));
 }
 
 /** HAProxy's limit. */

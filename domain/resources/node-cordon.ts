@@ -10,8 +10,8 @@ export const nodeCordon = defineResourceKind({
     node: z.string(),
     instanceId: z.string(),
   }),
-  /** `id` is the uid of the Node object. */
-  ref: z.object({ id: z.string() }),
+  /** `id` is the uid of the Node object. `successors` has, by service, the instance id of the node that takes over. */
+  ref: z.object({ id: z.string(), successors: z.record(z.string(), z.string()).optional() }),
   identity: 'name',
   actions: [],
 });

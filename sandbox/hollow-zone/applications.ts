@@ -57,10 +57,12 @@ export function createApplicationServer(image: string): Server {
       request.on('end', () => response.end());
       request.on('error', () => undefined);
     });
-  const answer: RequestListener = ({ url }, response) => {
+  const answer: RequestListener = (request, response) => {
+    const { url, socket } = request;
     if (hangs) return;
     response.statusCode = Math.random() < errorRate ? 500 : 200;
     if (url === '/hold') response.write(`${image}\n`);
+    else if (url === '/echo') request.pipe(response.setHeader('address', socket.localAddress ?? ''));
     else response.end(`${image}\n`);
   };
   return createServer({ maxHeaderSize: 2 ** 20 }, answer);

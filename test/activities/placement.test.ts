@@ -6,10 +6,15 @@ import { nodeCordonHandler } from '../../activities/node/node-handlers.ts';
 import { servicePlacementHandler } from '../../activities/service/definition-handlers.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { labelsForSchedulingGroups, servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
-import { placeService, placementAfterNodeRemoval } from '../../domain/services/plan/placement.ts';
+import {
+  placeService,
+  placementAfterNodeRemoval,
+  rankWorkers,
+} from '../../domain/services/plan/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { handlerRunner, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
+import { labelsForTaints } from '../../domain/machines/taints.ts';
 
 const workers = someWorkers(5).map((worker, slot) => ({
   ...worker,
@@ -87,12 +92,53 @@ suite('placement', () => {
     const cordon = handlerRunner('node-cordon', nodeCordonHandler(plane.access.kubernetes, SETTINGS));
     const input = { owner: uniqueOwner(), plan: { node: nodeOf(instanceId), instanceId } };
     await cordon.create(input);
-    await cordon.create(input);
+    const { successors } = await cordon.create(input);
+    assert.deepEqual(successors, { api: idsOf(next).find((id) => !idsOf(placement).includes(id)) });
     // The cordoned node keeps its label, since it is unschedulable anyway.
     assert.deepEqual(await placed('api'), [...idsOf(next), instanceId].toSorted());
     assert.deepEqual(await placed('all'), idsOf(everywhere));
     await cordon.delete(input);
     await cordon.delete(input);
     assert.deepEqual(await placed('api'), idsOf(placement));
+  });
+
+  test('a successor is the least tainted node, but a standby node for a spot drain', async () => {
+    const pool = someWorkers(16, ['wave'])
+      .slice(10)
+      .map((one) => ({ ...one, availabilityZone: 'az-0' }));
+    const ids = rankWorkers('shop', pool).map(({ instanceId }) => instanceId);
+    const taint = (id, taints, labels = {}) =>
+      api().core.patchNode({ name: nodeOf(id), body: { metadata: { labels }, spec: { taints } } });
+    for (const id of ids) {
+      const labels = { ...labelsForSchedulingGroups(['wave']), 'zonewright.dev/slot': id.slice(2) };
+      await api().core.createNode({
+        body: { metadata: { name: nodeOf(id), labels }, spec: { providerID: `aws:///a/${id}` } },
+      });
+      await taint(id, [{ key: 'zonewright.dev/outdated', effect: 'PreferNoSchedule' }]);
+    }
+    const placement = placeService('shop', pool, { group: 'wave', count: 1 });
+    await placements().create({ owner: uniqueOwner(), plan: { service: 'shop', placement } });
+    const cordon = handlerRunner('node-cordon', nodeCordonHandler(plane.access.kubernetes, SETTINGS));
+    const chosen = async (operation = 'update') => {
+      const input = {
+        owner: { ...uniqueOwner(), operation },
+        plan: { node: nodeOf(ids[0]), instanceId: ids[0] },
+      };
+      const { successors } = await cordon.create(input);
+      await cordon.delete(input);
+      return ids.indexOf(successors.shop);
+    };
+    assert.equal(await chosen(), 1);
+    await taint(ids[1], [{ key: 'node.kubernetes.io/unreachable', effect: 'NoSchedule' }]);
+    assert.equal(await chosen(), 2);
+    const dedicated = [{ key: 'dedicated', effect: 'NoSchedule' }];
+    await taint(ids[4], dedicated, labelsForTaints(dedicated));
+    assert.equal(await chosen(), 4);
+    await taint(ids[5], null);
+    assert.equal(await chosen(), 5);
+    assert.equal(await chosen('spot-zone03-i-10'), 2);
+    // A spot notice cordons its node.
+    await api().core.patchNode({ name: nodeOf(ids[5]), body: { spec: { unschedulable: true } } });
+    assert.equal(await chosen(), 4);
   });
 });

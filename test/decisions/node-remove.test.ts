@@ -152,6 +152,16 @@ decisionTable({ type: 'NodeRemove', world, input }, [
 
   // Services that had instances on the node.
   {
+    when: 'the successors cannot be recorded, so no pod is evicted',
+    answers: {
+      [`node-cordon.create ${WORKER}cordon`]: () => ({ id: 'uid', successors: { web: 'i-7' } }),
+      'services.moved': ({ successors }) => (successors?.web === 'i-7' ? fails('Conflict') : DEFAULT_REPLY),
+      'node.drain': fails('GateFailed'),
+    },
+    input: { onFailure: 'roll-back' },
+    then: 'Conflict',
+  },
+  {
     when: 'the border can start stand-ins, and learns which services allow none',
     answers: {
       'node.look': { standIns: [{ pod: 'default/web-g1-1', service: 'web' }] },

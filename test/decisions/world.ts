@@ -161,6 +161,7 @@ function refOf(kind: Kind, { operation, step, incarnation }: Owner, plan: Resour
   // Each border has its own Elastic IP.
   const address = `192.0.2.${1 + Number(/border-(\d)$/.exec(step)?.[1] ?? 0)}`;
   const fields = Object.entries<z.ZodType>(resources[kind].ref.shape).map(([field, type]) => {
+    if (field === 'successors') return [field, undefined];
     const text = `${field}-of-${kind}-${hash.slice(0, 8)}`;
     return [
       field,

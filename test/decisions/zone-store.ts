@@ -1,9 +1,5 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import {
-  zoneStateOf,
-  servicesWithReplacedNodes,
-  recordedServiceSpecs,
-} from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, recordedServiceSpecs } from '../../domain/services/plan/zone-state.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { hashOfDestroyPlan, nextResourcesToDelete } from '../../domain/zone/operations/destroy.ts';
@@ -28,6 +24,7 @@ import type { World } from './world.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { withSettingsFinished, withSettingsRecord } from '../../domain/zone/operations/update-settings.ts';
 import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
+import { withMovedServices } from '../../domain/services/state/successors.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
   if (manifest) return manifest;
@@ -139,7 +136,7 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   },
   'services.moved': (_name, world) => {
     const ground = { ...zoneStateOf(manifestOf(world), undefined), recorded: world.services };
-    world.services = { ...world.services, ...servicesWithReplacedNodes(ground) };
+    world.services = withMovedServices({ services: world.services }, ground.workers).services;
   },
   'services.note': ({ services }, world) => {
     const all: Record<string, RecordedService | null> = { ...world.services, ...services };

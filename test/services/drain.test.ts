@@ -6,7 +6,7 @@ import { drainUndoHandler, serialCordonHandler } from '../../activities/node/dra
 import { drainMutations } from '../../activities/node/drain-mutations.ts';
 import { EXCLUDED_AT_ANNOTATION, EXCLUDED_LABEL } from '../../activities/node/load-balancers.ts';
 import { nodeQueries } from '../../activities/node/node-queries.ts';
-import { stopAbandonedStandIns } from '../../activities/service/abandoned-stand-ins.ts';
+import { stopAbandonedStandIns } from '../../activities/service/stop-stand-ins.ts';
 import { listStandIns, serves } from '../../activities/service/stand-in-sets.ts';
 import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
@@ -22,6 +22,14 @@ import { until } from '../system/until.ts';
 import { ServiceHarness } from './harness.ts';
 import { HollowService } from './hollow-service.ts';
 import { autoscaler, deployment, read } from './manifest-fixtures.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { serviceQueries } from '../../activities/service/service-queries.ts';
+import { isInRouters, readServiceRouting } from '../../activities/service/routing.ts';
+import { requireSafeToDeregister } from '../../activities/service/guards.ts';
+import { FIRST_STAND_IN_NUMBER } from '../../domain/discovery/traffic.ts';
+import { once } from 'node:events';
+import { request } from 'node:http';
+import { text } from 'node:stream/consumers';
 
 const { signal } = new AbortController();
 const options = rollOptionsSchema.parse({ soakSeconds: 0 });
@@ -54,6 +62,7 @@ const eventually = (what, check) => until(what, 30, check, 100);
 const planOf = (node) => ({ node, instanceId: node.split('.')[0] });
 const patchNode = (name, body) => api.core.patchNode({ name, body });
 const cordons = () => handlerRunner('node-cordon', serialCordonHandler(access, SETTINGS));
+const queries = () => serviceQueries(access);
 const pods = async () => (await api.core.listPodForAllNamespaces()).items;
 const usedNodes = async () => (await pods()).map(({ spec }) => spec.nodeName);
 const inSeconds = (seconds) => new Date(Date.now() + seconds * 1_000).toISOString();
@@ -121,9 +130,13 @@ async function drainAll(some) {
   return Math.min(...counts);
 }
 
+const withContainer = (more) => ({ containers: [{ name: 'web', image: 'web:1', port: 8080, ...more }] });
+
 for (const [what, count, drained, more] of [
   ['the only instance', 1, 1, {}],
   ['an instance with one_per_node', 2, 1, { one_per_node: true }],
+  ['an instance with a host port', 1, 1, withContainer({ host_port: 9090 })],
+  ['an instance that only reads /srv/data', 1, 1, withContainer({ volumes: { '/srv/data': '/data' } })],
   ['instances of two nodes at once', 5, 2, {}],
   ['instances of two nodes within one budget', 3, 2, { min_available: 2 }],
 ] as const)
@@ -181,6 +194,82 @@ test('a service with surge 0 gets no stand-in, and the plan says that it blocks'
   assert.match(blocked[0].because, /budget web needs 1/);
   assert.deepEqual(withPlannedStandIns(seen, withoutSurge).blocked, blocked);
   await settlesAt(1);
+});
+
+for (const path of ['/srv/data', '/srv/data/web', '/srv'])
+  test(`an instance that writes to ${path} gets no stand-in`, async () => {
+    await deploy(1, withContainer({ volumes: { [path]: '/data:rw' } }));
+    const [node] = await usedNodes();
+    await cordon(node);
+    assert.match((await step(node)).blocked[0].because, /budget web needs 1/);
+    await settlesAt(1);
+  });
+
+/** Leaves a stand-in for the last instance, as a terminated drain does, and a request to it that stays open. */
+async function leaveStandIn(t, count) {
+  const service = await deploy(count);
+  const node = (await usedNodes()).at(-1);
+  await cordon(node);
+  await step(node);
+  await eventually('the stand-in', async () => (await pods()).filter(serves).length === count + 1);
+  await retryActivity(() => cordons().delete({ owner, plan: planOf(node) }));
+  await patchNode(node, { spec: { taints: null } });
+  const [{ pod }] = await listStandIns(api);
+  const release = await eventually('a request to the stand-in', async () => {
+    const open = request(`${service.url}echo`, { method: 'POST', agent: false });
+    t.after(() => open.destroy());
+    open.write('begun');
+    const [response] = await once(open, 'response', { signal: AbortSignal.timeout(5_000) });
+    const body = text(response).catch(() => 'cut');
+    const end = async () => {
+      open.end(', ended');
+      assert.equal(await body, 'begun, ended');
+    };
+    return response.headers.address === pod.status.podIP ? end : end();
+  });
+  return { service, release };
+}
+
+for (const [what, count, left, change] of [
+  ['a roll', 1, 1, (service) => service.deploy('2')],
+  [
+    'a roll without standby',
+    1,
+    1,
+    (service) => service.deploy('2', { strategy: { keep_old_instances: false } }),
+  ],
+  ['scaling down', 2, 1, (service) => service.deploy('1', { num_instances: 1 })],
+  ['a removal', 1, 0, async () => (await lab.apply({}, options, true)).result()],
+] as const)
+  test(`${what} waits for the requests of a leftover stand-in, and deletes it`, async (t) => {
+    const { service, release } = await leaveStandIn(t, count);
+    const changed = change(service);
+    await eventually(
+      'the routers to drop the stand-in',
+      async () =>
+        !isInRouters(await readServiceRouting(access.discovery, 'web'), FIRST_STAND_IN_NUMBER + count),
+    );
+    await sleep(3_000);
+    assert.equal((await listStandIns(api)).length, 1);
+    await release();
+    await changed;
+    assert.deepEqual(await listStandIns(api), []);
+    await settlesAt(left);
+  });
+
+test('a leftover stand-in counts as neither a generation nor a recovered instance', async (t) => {
+  await (await leaveStandIn(t, 1)).release();
+  const { generations } = await inActivity(() => queries()['service.look']({ service: 'web' }));
+  assert.deepEqual(
+    generations.map(({ count, announced, up }) => [count, announced, up]),
+    [[1, 1, 1]],
+  );
+  await assert.rejects(
+    inActivity(() => queries()['services.routed']({ strength: { web: 2 } })),
+    /1 of 2 instances/,
+  );
+  const routing = await readServiceRouting(access.discovery, 'web');
+  assert.throws(() => requireSafeToDeregister('web', routing, [1], 1), /currently 0/);
 });
 
 async function deployWithoutRoom(more = {}) {

@@ -5,6 +5,7 @@ import type { InstanceState } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { FIRST_STAND_IN_NUMBER } from '../../domain/discovery/traffic.ts';
 
 /** Patch id. Older runs only require instances to be healthy at the end of a soak, and split no traffic. */
 export const STRICT_SOAK = 'strict-soak';
@@ -33,7 +34,10 @@ export class InstanceHistory {
    * @throws {ApplicationFailure} `GateFailed` if one has restarted or lost its health
    */
   async look(isExcused = false): Promise<boolean> {
-    const [{ zone, service }, { first = 0, count = Infinity } = {}] = [this.#target, this.#range];
+    const [{ zone, service }, { first = 0, count = FIRST_STAND_IN_NUMBER } = {}] = [
+      this.#target,
+      this.#range,
+    ];
     const options = { ...SHORT_ACTIVITY_OPTIONS, summary: `checking the instances of ${service}` };
     const all = await scheduleReadOnlyActivity['service.instances']({ service }, options, zone);
     const now = all.filter(({ instance }) => instance >= first && instance < first + count);

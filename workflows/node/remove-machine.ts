@@ -4,7 +4,7 @@ import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { Kind } from '../../domain/resources/index.ts';
+import type { Kind, RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
@@ -220,11 +220,11 @@ async function emptyNode(
   plan: RemovePlan,
   seen: DescribedNode & { readonly uid: string },
   alive: boolean,
-  { drainDeadlineMs, terminatesAt }: RemoveMachineInput,
+  { bucket, drainDeadlineMs, terminatesAt }: RemoveMachineInput,
 ): Promise<ServiceInstanceCounts | undefined> {
   if (terminatesAt === undefined) await confirmPodLoss(operation, plan, seen);
   const counts = await countInstances(operation, plan, seen.services);
-  await applyPlan(operation, drainSteps(plan).leave);
+  await cordonNode(operation, plan, bucket);
   if (terminatesAt !== undefined) {
     if (alive) await drainBeforeTermination(operation, { ...plan, ...seen }, terminatesAt);
     await handOverServices(operation, { ...plan, ...seen }, terminatesAt);
@@ -235,6 +235,17 @@ async function emptyNode(
   await confirmVolumeLoss(operation, plan, seen);
   if (seen.services.length === 0) return undefined;
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
+}
+
+/** Also records the nodes that take over its services, so that they get the secrets. Borders before 0.4.0 report none. */
+async function cordonNode(operation: Operation, plan: RemovePlan, bucket: string): Promise<void> {
+  const refs = await applyPlan(operation, drainSteps(plan).leave);
+  const cordon: RefOf<'node-cordon'> | undefined = [...refs.values()].find((ref) => 'successors' in ref);
+  if (cordon?.successors === undefined) return;
+  await operation.mutate['services.moved'](
+    { bucket, zone: plan.zone, at: new Date().toISOString(), successors: cordon.successors },
+    `recording which nodes take over the services of ${plan.machine}`,
+  );
 }
 
 /** Asks the user to confirm deleting pods that no controller will recreate, unless the removal is forced. */

@@ -47,7 +47,7 @@ const PHASES: readonly Phase[] = [
   { run: createMachines, eventsPerNode: 70 },
   // Includes a rollback of the new machines.
   { run: admitNodes, eventsPerNode: 70 },
-  { run: drainNodes, eventsPerNode: 75 },
+  { run: drainNodes, eventsPerNode: 81 },
   { run: deleteMachines, eventsPerNode: 50 },
 ];
 

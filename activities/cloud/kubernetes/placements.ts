@@ -3,13 +3,11 @@ import type { V1Node } from '@kubernetes/client-node';
 import { nodeName } from '../../../domain/pki/facts.ts';
 import {
   schedulingGroupsInLabels,
-  NO_PODS_LABEL,
   servicePlacementLabelKey,
   servicesFromPlacementLabels,
 } from '../../../domain/zone/spec/node-labels.ts';
-import { placementAfterNodeRemoval, type WorkerNode } from '../../../domain/services/plan/placement.ts';
+import { type WorkerNode } from '../../../domain/services/plan/placement.ts';
 import type { Placement } from '../../../domain/resources/service-placement.ts';
-import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
 import type { connectKubernetes } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
 import { isDedicatedNode } from '../../../domain/machines/taints.ts';
@@ -18,7 +16,7 @@ import { toleratePoolsOfNodes } from './tolerations.ts';
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core' | 'apps'>;
 type Labels = Readonly<Record<string, string>>;
 
-const labelsOf = ({ metadata }: V1Node): Labels => metadata?.labels ?? {};
+export const labelsOf = ({ metadata }: V1Node): Labels => metadata?.labels ?? {};
 /** True if the node belongs to the instance. Compares the node name, which the kubelet's certificate authenticates. */
 const isNodeOf = ({ metadata }: V1Node, instanceId: string): boolean =>
   metadata?.name === nodeName({ instanceId, role: 'worker' });
@@ -62,7 +60,7 @@ export async function applyPlacement(
   }
 }
 
-const workerOf = (node: V1Node): WorkerNode => ({
+export const workerOf = (node: V1Node): WorkerNode => ({
   machine: `worker-${labelsOf(node)['zonewright.dev/slot']}`,
   instanceId: node.metadata?.name?.split('.')[0] ?? '',
   availabilityZone: labelsOf(node)['topology.kubernetes.io/zone'] ?? '',
@@ -83,34 +81,6 @@ export async function hostNamesByService({ core }: Cluster): Promise<ReadonlyMap
 
 /** For each service, the name of the node that replaces a departing node. */
 export type ReplacementNodes = Readonly<Record<string, string>>;
-
-/**
- * Chooses a replacement node for each service that is placed on a cordoned node. A service that already uses all of
- * its eligible nodes gets none, and its instances move to its remaining nodes.
- */
-export async function chooseReplacementNodes({ core }: Cluster, leaving: V1Node): Promise<ReplacementNodes> {
-  const others = (await core.listNode()).items.filter((node) => node.metadata?.uid !== leaving.metadata?.uid);
-  const chosen = servicesFromPlacementLabels(labelsOf(leaving)).flatMap((service) => {
-    const key = servicePlacementLabelKey(service);
-    const placed = [leaving, ...others].filter((node) => labelsOf(node)[key] !== undefined);
-    const nodes = Object.fromEntries(
-      placed.map(workerOf).map(({ machine, instanceId }) => [machine, instanceId]),
-    );
-    const candidates = others.filter((node) => placed.includes(node) || isSchedulable(node)).map(workerOf);
-    const next = placementAfterNodeRemoval(
-      service,
-      { group: labelsOf(leaving)[key] ?? '', nodes },
-      candidates,
-    ).nodes;
-    const [successor] = Object.entries(next).filter(([machine, id]) => nodes[machine] !== id);
-    return successor ? [[service, nodeName({ instanceId: successor[1], role: 'worker' })]] : [];
-  });
-  return Object.fromEntries(chosen) as ReplacementNodes;
-}
-
-const isSchedulable = ({ spec }: V1Node): boolean =>
-  spec?.unschedulable !== true &&
-  spec?.taints?.some(({ key }) => key === JOINING_TAINT || key === NO_PODS_LABEL) !== true;
 
 /** Adds or removes the placement labels on the replacement nodes. */
 export async function labelReplacementNodes(

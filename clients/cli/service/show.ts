@@ -11,6 +11,7 @@ import { queryServiceInstances } from '../../../planning/zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import type { Output } from '../../terminal/output.ts';
 import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.ts';
+import { isStandInNumber } from '../../../domain/discovery/traffic.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
@@ -59,7 +60,7 @@ function serviceText({ service, domain, recorded, urls, instances }: ServiceDeta
             `@${one.instance}`,
             one.node || '-',
             one.address || '-',
-            stateText(one),
+            stateText(one) + (isStandInNumber(one.instance) ? ' (stand-in)' : ''),
             String(one.restarts),
           ]),
         ),

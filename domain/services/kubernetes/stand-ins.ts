@@ -7,6 +7,7 @@ import type { NodeDrainSummary } from '../../zone/kubernetes/drain.ts';
 import type { PodView } from '../../zone/kubernetes/pods.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
 import type { RecordedService } from '../state/record.ts';
+import { FIRST_STAND_IN_NUMBER } from '../../discovery/traffic.ts';
 
 /** Label of a stand-in's StatefulSet and pod. Its value is the name of the pod that it stands in for. */
 export const STAND_IN_LABEL = 'zonewright.dev/stands-in-for';
@@ -14,7 +15,7 @@ export const STAND_IN_LABEL = 'zonewright.dev/stands-in-for';
 /** The agents of every release register a pod with this StatefulSet name and number, and no generation uses them. */
 export const standInIdentity = (service: string, instance: number) => ({
   name: `${service}-g0${instance}`,
-  number: 900_000_000 + instance,
+  number: FIRST_STAND_IN_NUMBER + instance,
 });
 
 export const isStandIn = ({ labels }: PodView): boolean => STAND_IN_LABEL in labels;

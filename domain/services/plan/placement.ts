@@ -34,7 +34,7 @@ export const workerNodesInGroup = (
  * order within an availability zone comes from a hash of the service and machine names (rendezvous hashing), so adding
  * or removing a node changes at most one of the service's nodes.
  */
-function rankWorkers(service: string, workers: readonly WorkerNode[]): readonly WorkerNode[] {
+export function rankWorkers(service: string, workers: readonly WorkerNode[]): readonly WorkerNode[] {
   const weighed = workers.map((worker) => ({ worker, weight: sha256Hex(`${service}/${worker.machine}`) }));
   const before = new Map<string, number>();
   return weighed
@@ -58,15 +58,16 @@ export const placeService = (
   nodes: nodesOf(rankWorkers(service, workerNodesInGroup(workers, group)).slice(0, count)),
 });
 
-/** The placement after some worker nodes are removed. Others replace them, and nothing else moves. */
+/** The placement after some worker nodes are removed. Others replace them, `preferred` first, and nothing else moves. */
 export function placementAfterNodeRemoval(
   service: string,
   { group, nodes }: Placement,
   remaining: readonly WorkerNode[],
+  preferred: readonly WorkerNode[] = [],
 ): Placement {
   const order = rankWorkers(service, workerNodesInGroup(remaining, group));
   const stays = ({ machine, instanceId }: WorkerNode) => nodes[machine] === instanceId;
-  const others = order.filter((worker) => !stays(worker));
+  const others = [...new Set([...preferred, ...order])].filter((worker) => !stays(worker));
   const stay = order.filter(stays);
   return { group, nodes: nodesOf([...stay, ...others.slice(0, Object.keys(nodes).length - stay.length)]) };
 }
@@ -81,18 +82,25 @@ const STANDBY_NODES = 3;
  * True if a node runs a service or is one of its standby nodes. Standby nodes can get its credentials and secrets too,
  * so that an evicted instance can start there.
  */
-export function isAssignedOrStandbyNode(
+export const isAssignedOrStandbyNode = (
+  service: string,
+  placement: Placement,
+  workers: readonly WorkerNode[],
+  instanceId: string,
+): boolean =>
+  [...Object.values(placement.nodes), ...standbyNodeIds(service, placement, workers)].includes(instanceId);
+
+export function standbyNodeIds(
   service: string,
   { group, nodes }: Placement,
   workers: readonly WorkerNode[],
-  instanceId: string,
-): boolean {
+): readonly string[] {
   const others = rankWorkers(service, workerNodesInGroup(workers, group)).filter(
     (worker) => nodes[worker.machine] !== worker.instanceId,
   );
   const lines = Map.groupBy(others, ({ availabilityZone }) => availabilityZone).values();
   const next = [...lines].flatMap((line) => line.slice(0, STANDBY_NODES));
-  return [...Object.values(nodes), ...next.map((worker) => worker.instanceId)].includes(instanceId);
+  return next.map(({ instanceId }) => instanceId);
 }
 
 /**
@@ -114,7 +122,7 @@ export function placementAfterScaling(
   return { group: placed.group, nodes: { ...placed.nodes, ...wanted.nodes } };
 }
 
-const nodesOf = (workers: readonly WorkerNode[]): Placement['nodes'] =>
+export const nodesOf = (workers: readonly WorkerNode[]): Placement['nodes'] =>
   Object.fromEntries(workers.map(({ machine, instanceId }) => [machine, instanceId]));
 
 /** Formats the nodes of a placement as a sorted list, such as `worker-0, worker-4`. */

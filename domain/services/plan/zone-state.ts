@@ -4,9 +4,8 @@ import { certificateAuthorityStepId } from '../../zone/steps/access-steps.ts';
 import type { ManifestEntry, ZoneManifest } from '../../zone/state/manifest.ts';
 import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
 import { nodeAcceptsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
-import { placementAfterNodeRemoval, type WorkerNode } from './placement.ts';
+import type { WorkerNode } from './placement.ts';
 import { emptyServicesRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
-import { isEqualJson } from '../../hash.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 import { isDedicatedNode } from '../../machines/taints.ts';
 
@@ -63,15 +62,6 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
 /** The specifications of a zone's services, as last applied. */
 export const recordedServiceSpecs = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
   Object.fromEntries(Object.entries(recorded).map(([service, { spec }]) => [service, spec]));
-
-/** The services that lost a worker node, with the replacement nodes that were chosen when it was cordoned. */
-export const servicesWithReplacedNodes = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
-  Object.fromEntries(
-    Object.entries(recorded).flatMap(([service, { placement, ...one }]) => {
-      const next = placement && placementAfterNodeRemoval(service, placement, workers);
-      return next && !isEqualJson(next, placement) ? [[service, { ...one, placement: next }]] : [];
-    }),
-  );
 
 /** Returns the worker node that a manifest entry admits to the cluster, or an empty list for any other entry. */
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {

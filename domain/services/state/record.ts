@@ -76,6 +76,8 @@ export const servicesRecordSchema = z.object({
   zoneCreatedAt: z.string(),
   updatedAt: z.iso.datetime(),
   services: z.record(z.string(), recordedSchema),
+  /** By service, the instance ids of the nodes that drains chose for it and that are not assigned yet, latest first. */
+  successors: z.record(z.string(), z.array(z.string())).optional(),
 });
 declareStoredFormat(servicesRecordSchema, {
   userInput: [serviceSchema, credentialSchema, serviceSecretSchema],
