@@ -28,6 +28,7 @@ import { until } from '../system/until.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { realServer } from './toy-runtime.ts';
 import { inActivity } from '../activities/run-handler.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const { manifest } = activeZone({ workers: [{ instanceType: 't3.medium', count: 5, spot: true }] });
 const { zone } = manifest;
@@ -50,7 +51,7 @@ const start = (type, input) =>
   env.client.workflow.start(type, { taskQueue: TASK_QUEUES.aws, workflowId: type, args: [input] });
 
 const border = {
-  'node.look': async () => ({ uid: 'uid' }),
+  'node.look': (node) => sleep(slotOf(node) === 1 ? 1_000 : 0, { uid: 'uid' }),
   'node-cordon.create': async ({ plan }) => calls.push(`cordon ${slotOf(plan)}`),
   'node-out-of-service.create': async ({ plan }) => calls.push(`out of service ${slotOf(plan)}`),
   'node.drain': async (drain) => {
@@ -137,6 +138,7 @@ test('nodes drain while their join waits, and are replaced separately after it f
   joining = () => first.promise;
   await interrupt([0, 1]);
   await called('drain 0', 'drain 1', 'join 0,1');
+  assert.ok(calls.indexOf('cordon 1') < calls.indexOf('drain 0'));
   joining = async () => {};
   first.reject(new Error('no capacity'));
   await called('remove 0', 'remove 1');

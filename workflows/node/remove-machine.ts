@@ -60,8 +60,6 @@ export interface StateOfMachineToRemove {
   readonly parts: readonly ManifestEntry[];
   readonly alive: boolean;
   readonly seen: DescribedNode | undefined;
-  /** Set by {@link emptyMachine}. */
-  readonly emptied?: { readonly missingCapacity: ServiceInstanceCounts | undefined };
 }
 
 export async function describeMachine(
@@ -94,26 +92,15 @@ export async function describeLiveMachine(
   return { alive, seen: { ...withPlannedStandIns(seen, withoutSurge), withoutSurge } };
 }
 
-/**
- * Moves the pods off a machine, which can happen before or while its replacement joins. Pass the result to
- * {@link removeMachine}, which then does not drain again.
- */
+/** Moves the pods off a machine, if it has a node. Returns the result of {@link emptyNode}. */
 export async function emptyMachine(
   operation: Operation,
   input: RemoveMachineInput,
   plan: RemovePlan,
-  state: StateOfMachineToRemove,
-): Promise<StateOfMachineToRemove> {
-  const { seen, alive, emptied } = state;
-  if (seen?.uid === undefined) return state;
-  const node = { ...seen, uid: seen.uid };
-  if (emptied !== undefined) {
-    if (input.terminatesAt !== undefined)
-      await handOverServices(operation, { ...plan, ...node }, input.terminatesAt);
-    return state;
-  }
-  const missingCapacity = await emptyNode(operation, plan, node, alive, input);
-  return { ...state, emptied: { missingCapacity } };
+  { seen, alive }: StateOfMachineToRemove,
+): Promise<ServiceInstanceCounts | undefined> {
+  if (seen?.uid === undefined) return undefined;
+  return emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
 }
 
 /** Drains and deletes one machine according to an approved plan, and removes it from the zone manifest. */
@@ -126,7 +113,7 @@ export async function removeMachine(
   const { parts, alive, seen } = state;
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
-  const { missingCapacity } = (await emptyMachine(operation, input, plan, state)).emptied ?? {};
+  const missingCapacity = await emptyMachine(operation, input, plan, state);
   const isMember = await checkQuorumAfterRemoval(operation, plan);
   const short = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
     if (plan.role === 'border')

@@ -26,6 +26,9 @@ export interface SpotZone {
 /** The time in a notice is approximate. */
 const TERMINATION_MARGIN_MS = 10_000;
 
+/** How long a drain waits for the cordons of the other nodes. */
+const OTHER_CORDONS_MS = 10_000;
+
 const withoutLock = () => ({ lease: { none: workflowInfo().workflowId } });
 const options = (summary: string, giveUpMs = SPOT_NOTICE_MS) => ({ ...pollingOptions(giveUpMs), summary });
 const identityOf = ({ instanceId }: InterruptedNode) => ({
@@ -33,15 +36,33 @@ const identityOf = ({ instanceId }: InterruptedNode) => ({
   node: nodeName({ instanceId, role: 'worker' }),
 });
 
-/** A failure is only logged: the node must be replaced all the same. */
-export const drainInterruptedNode = (place: SpotZone, node: InterruptedNode): Promise<void> =>
-  drain(place, node).catch((error: unknown) =>
-    log.warn(`Cannot drain ${node.machine}: ${activityFailureReason(error)}`),
+/**
+ * Starts the drains. All nodes are cordoned first, so that no pod moves from one to another. A failure is only logged:
+ * the node must be replaced all the same.
+ */
+export function drainInterruptedNodes(
+  place: SpotZone,
+  nodes: readonly InterruptedNode[],
+): ReadonlyMap<InterruptedNode, Promise<void>> {
+  const cordons = nodes.map((node) => cordon(place, node));
+  const cordoned = Promise.race([
+    Promise.allSettled(cordons),
+    ...(nodes.length > 1 ? [sleep(OTHER_CORDONS_MS)] : []),
+  ]);
+  return new Map(
+    nodes.map((node, at) => [
+      node,
+      Promise.all([cordons[at]!, cordoned])
+        .then(([request]) => request && drain(place, node, request))
+        .catch((error: unknown) => log.warn(`Cannot drain ${node.machine}: ${activityFailureReason(error)}`)),
+    ]),
   );
+}
 
-async function drain(place: SpotZone, node: InterruptedNode): Promise<void> {
+/** Returns `undefined` if the node is gone. */
+async function cordon(place: SpotZone, node: InterruptedNode): Promise<DrainInput | undefined> {
   const { zone, bucket } = place;
-  const { machine, instanceId, terminatesAt } = node;
+  const { machine, terminatesAt } = node;
   const [{ uid }, withoutSurge] = await Promise.all([
     scheduleReadOnlyActivity['node.look'](identityOf(node), options(`listing the pods on ${machine}`), zone),
     scheduleReadOnlyActivity['services.withoutSurge'](
@@ -49,10 +70,15 @@ async function drain(place: SpotZone, node: InterruptedNode): Promise<void> {
       options('reading which services allow no extra instance'),
     ),
   ]);
-  if (uid === undefined) return;
+  if (uid === undefined) return undefined;
   await mark(place, node, 'cordon');
   const [operation, cordonedAt] = [workflowInfo().workflowId, new Date().toISOString()];
-  const request = { ...identityOf(node), uid, withoutSurge, terminatesAt, operation, cordonedAt };
+  return { ...identityOf(node), uid, withoutSurge, terminatesAt, operation, cordonedAt };
+}
+
+async function drain(place: SpotZone, node: InterruptedNode, request: DrainInput): Promise<void> {
+  const { zone } = place;
+  const { machine, instanceId, terminatesAt } = node;
   for (const skipBudgets of [false, true]) {
     const until = Date.parse(terminatesAt) - BEFORE_TERMINATION_MS[skipBudgets ? 'end' : 'skipBudgets'];
     if ((await evictUntil(zone, { ...request, skipBudgets }, until).catch(activityFailureReason)) === true)

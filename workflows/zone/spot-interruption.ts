@@ -26,7 +26,7 @@ import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { activityFailureReason } from './watch-checks.ts';
 import { parseWatchInput } from './watch-state.ts';
-import { drainInterruptedNode, type SpotZone } from './spot-drain.ts';
+import { drainInterruptedNodes, type SpotZone } from './spot-drain.ts';
 
 const inputSchema = z.strictObject({
   zone: z.string().min(1),
@@ -43,7 +43,7 @@ export async function spotInterruption(raw: unknown): Promise<void> {
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [zone] });
   const { environment, bucket, interrupted } = await look(progress);
   const place = { zone, environment, bucket };
-  const drains = new Map(interrupted.map((node) => [node, drainInterruptedNode(place, node)]));
+  const drains = drainInterruptedNodes(place, interrupted);
   for (let nodes = interrupted; nodes.length > 0;) {
     await joinReplacements(place, nodes, progress);
     const removable = nodes.filter(
