@@ -4,7 +4,6 @@ import type { InventoryItem } from '../../../sandbox/aws/proxy/inventory.ts';
 import type { Quotas } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxState } from '../../../sandbox/state.ts';
 import type { UnbootedInstance } from '../../../sandbox/aws/ec2/hollow.ts';
-import type { Capacity } from '../../../sandbox/aws/ec2/capacity.ts';
 
 /** Client for the control API of the sandbox's AWS API proxy: inventory, call log and fault injection. */
 export class AwsProxyControl {
@@ -50,11 +49,6 @@ export class AwsProxyControl {
   /** Disconnects running instances from the network, or reconnects them. */
   async links(instances: readonly string[], up: boolean): Promise<void> {
     await this.#send('POST', 'links', { instances, up });
-  }
-
-  /** From now on, the launches that match an entry find no capacity. */
-  async exhaust(exhausted: Capacity['exhausted']): Promise<void> {
-    await this.#send('POST', 'capacity', { exhausted });
   }
 
   /** Gives spot instances notice, and terminates them after `seconds` (default: two minutes). */
