@@ -143,3 +143,7 @@ test('the plan shows the settings of a pool, and prices spot instances as on dem
     /worker-1.*spot \(t3.medium or t3a.medium; else on demand\).*dedicated=batch:NoSchedule.*pool-db/,
   );
 });
+
+test('nodes swap between pools that differ only in availability zones, instead of being replaced', () => {
+  assert.deepEqual(moved(update(zone([{}]), [{ availabilityZones: [A] }])), []);
+});
