@@ -21,8 +21,8 @@ import { asActivity } from '../runtime/failures.ts';
 export interface WorkloadBaseline {
   /** When the newest workload was created, by the API server's clock. */
   readonly newestMs: number;
-  /** Short hashes of the names of the unhealthy workloads. */
-  readonly unhealthy: readonly string[];
+  /** The pods of each unhealthy workload, by a short hash of its name. */
+  readonly unhealthy: Readonly<Record<string, readonly [ready: number, wanted: number]>>;
   /** Names the first of them for the user. */
   readonly unhealthyText: string;
 }
@@ -37,7 +37,7 @@ interface Workload {
 
 type Cluster = ReturnType<typeof connectKubernetes>;
 
-const MAX_EXEMPT = 2_000;
+const MAX_EXEMPT = 1_200;
 const MAX_NAMED = 5;
 const PAGE_SIZE = 250;
 const POLL_MS = 2_000;
@@ -49,17 +49,19 @@ export const workloadQueries = (access: KubernetesAccess) => ({
     const unhealthy = all.filter(isUnhealthy);
     return {
       newestMs: all.reduce((newest, { createdMs }) => Math.max(newest, createdMs), 0),
-      unhealthy: unhealthy.slice(0, MAX_EXEMPT).map(keyOf),
+      unhealthy: Object.fromEntries(
+        unhealthy.slice(0, MAX_EXEMPT).map((one) => [keyOf(one), [one.ready, one.wanted] as const]),
+      ),
       unhealthyText: describeWorkloads(unhealthy),
     };
   }),
 
-  /** Waits until every workload that was healthy is healthy again, or has been deleted. */
+  /** Waits until every workload is as healthy as it was, or has been deleted. */
   'workloads.healthy': asActivity(
     'check the workloads',
     async ({ newestMs, unhealthy }: WorkloadBaseline) => {
       const broken = (await readWorkloads(access)).filter(
-        (one) => isUnhealthy(one) && one.createdMs <= newestMs && !unhealthy.includes(keyOf(one)),
+        (one) => isUnhealthy(one) && one.createdMs <= newestMs && isWorse(one, unhealthy[keyOf(one)]),
       );
       if (broken.length > 0) throw new NotYet(describeWorkloads(broken), POLL_MS);
     },
@@ -67,6 +69,9 @@ export const workloadQueries = (access: KubernetesAccess) => ({
 });
 
 const isUnhealthy = ({ ready, wanted }: Workload): boolean => ready < wanted;
+/** Without this, a repeated update would take the remaining pods of the workload that stopped the first. */
+const isWorse = ({ ready, wanted }: Workload, before?: readonly [ready: number, wanted: number]): boolean =>
+  before === undefined || (ready < before[0] && wanted - ready > before[1] - before[0]);
 const keyOf = ({ name }: Workload): string => sha256Hex(name).slice(0, 8);
 
 const describeWorkloads = (all: readonly Workload[]): string =>

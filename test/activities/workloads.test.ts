@@ -25,7 +25,7 @@ function setReady(kind, name, ready) {
   const status =
     kind === 'DaemonSet'
       ? { desiredNumberScheduled: 1, numberReady: ready }
-      : { replicas: 1, readyReplicas: ready };
+      : { replicas: Math.max(1, ready), readyReplicas: ready };
   return api.apps[`patchNamespaced${kind}Status`]({ namespace, name, body: { status } });
 }
 
@@ -58,6 +58,15 @@ test('ignores workloads that were unhealthy before, or are new', async () => {
   await sleep(1_100);
   await create('Deployment', 'new', 0);
   await check(baseline);
+});
+
+test('names an unhealthy workload that loses another pod', async () => {
+  await create('Deployment', 'partial', 2);
+  await api.apps.patchNamespacedDeployment({ namespace, name: 'partial', body: { spec: { replicas: 3 } } });
+  const baseline = await look();
+  await check(baseline);
+  await setReady('Deployment', 'partial', 1);
+  await assert.rejects(check(baseline), /default\/partial has 1 of 3/);
 });
 
 test('finds workloads through their pods if it may not list them', async () => {

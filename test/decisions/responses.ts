@@ -88,7 +88,7 @@ export const defaultResponses: Responses = {
   'update.assumptions': ({ done }, world) =>
     assumptionsOfUpdate(manifestOf(world), JSON.parse(world.plan), done),
   'nodes.outdated': nothing,
-  'workloads.look': () => ({ newestMs: 0, unhealthy: [], unhealthyText: '' }),
+  'workloads.look': () => ({ newestMs: 0, unhealthy: {}, unhealthyText: '' }),
   'workloads.healthy': nothing,
   'nodes.look': () => [],
   'pod.answers': ({ name, node = 'a node' }) => ({ pod: name, node, address: '10.64.0.2' }),

@@ -28,11 +28,12 @@ export async function readWorkloadBaseline(
       throw error;
     }
   });
-  const unchecked = baseline?.unhealthyText ?? 'all, because a border is older than 0.4.0';
-  if (unchecked !== '')
+  if (baseline?.unhealthyText !== '')
     operation.status.step('unchecked workloads', {
       state: 'done',
-      summary: `workloads that are not checked: ${unchecked}`,
+      summary: baseline
+        ? `already unhealthy: ${baseline.unhealthyText}`
+        : 'no workload is checked, because a border is older than 0.4.0',
     });
   return baseline;
 }
