@@ -143,6 +143,7 @@ export const GATE_FILES = {
     'test/zone/settings.test.ts': 11.6,
     'test/zone/examples.test.ts': 3.9,
     'test/zone/application.test.ts': 9,
+    'test/zone/node-operations.test.ts': 15,
     'test/zone/add-ons.test.ts': 4.3,
     'test/zone/upgrade.test.ts': 6.7,
     'test/zone/public-domain.test.ts': 5,
