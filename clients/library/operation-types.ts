@@ -39,6 +39,10 @@ export interface OperationInputs {
     readonly reapply?: readonly string[] | undefined;
     /** Like `image`, but bake it again with the distribution's security updates. */
     readonly securityUpdates?: boolean | undefined;
+    /** Make changes only in this weekly window, e.g. `Sat,Sun 02:00-06:00 Europe/Berlin`. */
+    readonly window?: string | undefined;
+    /** Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`). */
+    readonly healthTimeout?: string | undefined;
   };
   readonly UpgradeZone: {
     /** The name of the zone to replace. */
@@ -358,7 +362,7 @@ export interface ZoneFile {
         /** What pods and worker nodes may connect to outside the zone, besides TCP ports 80 and 443 and NTP. At most 40 rules. Default: nothing else. */
         readonly egress?:
           | readonly {
-              /** Destination CIDR block. "0.0.0.0/0" is any address. */
+              /** CIDR block of the other side. "0.0.0.0/0" is any address. */
               readonly cidr: string;
               /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
               readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
@@ -380,6 +384,42 @@ export interface ZoneFile {
               readonly peerRouteTables?: readonly string[] | undefined;
             }[]
           | null
+          | undefined;
+        /** Security groups to create for pools, by name. The rules of a group that is written as {} are yours to manage. Default: none. */
+        readonly securityGroups?:
+          | Readonly<
+              Record<
+                string,
+                {
+                  /** What may connect to the nodes. Default: nothing more. */
+                  readonly ingress?:
+                    | readonly {
+                        /** CIDR block of the other side. "0.0.0.0/0" is any address. */
+                        readonly cidr: string;
+                        /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
+                        readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
+                        /** Destination port, or a range such as "9092-9094". Default: all ports. */
+                        readonly port?: number | string | `${number}` | undefined;
+                      }[]
+                    | null
+                    | undefined;
+                  /** What the nodes and their pods may connect to. Default: nothing more. */
+                  readonly egress?:
+                    | readonly {
+                        /** CIDR block of the other side. "0.0.0.0/0" is any address. */
+                        readonly cidr: string;
+                        /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
+                        readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
+                        /** Destination port, or a range such as "9092-9094". Default: all ports. */
+                        readonly port?: number | string | `${number}` | undefined;
+                      }[]
+                    | null
+                    | undefined;
+                }
+              >
+            >
+          | null
+          | false
           | undefined;
         /** Not supported yet: IPv6. */
         readonly ipv6?: unknown | undefined;
@@ -410,7 +450,7 @@ export interface ZoneFile {
     readonly tenancy?: ('dedicated' | (string & {})) | false | undefined;
     /** Mount the NVMe instance store disks at /srv/scratch/0, /srv/scratch/1 and so on. They are empty after each stop. Default: false. */
     readonly ephemeral?: true | ('true' | 'false') | false | undefined;
-    /** Not supported yet: spot instances. */
+    /** Must be false: only worker nodes can be spot instances. */
     readonly spot?: unknown | undefined;
     /** Number of borders. They are spread over the availability zones, and each has an Elastic IP. Default: 1. */
     readonly count?: number | `${number}` | undefined;
@@ -445,7 +485,7 @@ export interface ZoneFile {
     readonly tenancy?: ('dedicated' | (string & {})) | false | undefined;
     /** Mount the NVMe instance store disks at /srv/scratch/0, /srv/scratch/1 and so on. They are empty after each stop. Default: false. */
     readonly ephemeral?: true | ('true' | 'false') | false | undefined;
-    /** Not supported yet: spot instances. */
+    /** Must be false: only worker nodes can be spot instances. */
     readonly spot?: unknown | undefined;
     /** A separate volume for etcd. The volume and the director’s address outlive the instance: "node replace" passes them to its replacement. Default: etcd uses the root volume. */
     readonly etcdVolume?:
@@ -479,7 +519,7 @@ export interface ZoneFile {
     | null
     | false
     | undefined;
-  /** Pools of worker nodes. At least one pool must run pods. */
+  /** Pools of worker nodes. At least one pool must have nodes that accept any pod. */
   readonly workers: readonly {
     /** EC2 instance type, e.g. "m6i.large". */
     readonly instanceType: string;
@@ -503,8 +543,19 @@ export interface ZoneFile {
     readonly tenancy?: ('dedicated' | (string & {})) | false | undefined;
     /** Mount the NVMe instance store disks at /srv/scratch/0, /srv/scratch/1 and so on. They are empty after each stop. Default: false. */
     readonly ephemeral?: true | ('true' | 'false') | false | undefined;
-    /** Not supported yet: spot instances. */
-    readonly spot?: unknown | undefined;
+    /** Run the pool on spot instances: true, or { instanceTypes, onDemandFallback }. Changing it replaces the nodes. Default: false. */
+    readonly spot?:
+      | boolean
+      | {
+          /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
+          readonly instanceTypes?: readonly string[] | undefined;
+          /** Launch an on-demand instance if no type has spot capacity. Default: true. */
+          readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
+        }
+      | ('true' | 'false')
+      | null
+      | false
+      | undefined;
     /** A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none. */
     readonly dataVolume?:
       | {
@@ -523,6 +574,24 @@ export interface ZoneFile {
       | undefined;
     /** Number of worker nodes in the pool. */
     readonly count: number | `${number}`;
+    /** Those of the zone's "availabilityZones" that the pool uses. Default: all three. */
+    readonly availabilityZones?: readonly (string | number | boolean)[] | undefined;
+    /** Up to 4 more security groups for the nodes, from "network.securityGroups". Changing the list replaces the nodes. Default: none. */
+    readonly securityGroups?: readonly (string | boolean)[] | null | undefined;
+    /** Kubernetes taints of the nodes. Services whose "scheduling_group" is in "groups" tolerate them. Changing them replaces the nodes. Default: none. */
+    readonly taints?:
+      | readonly {
+          /** Key of the taint. */
+          readonly key: string | number | boolean;
+          /** Value of the taint. Default: none. */
+          readonly value?: string | number | boolean | undefined;
+          /** Effect on pods that do not tolerate the taint. */
+          readonly effect: 'NoSchedule' | 'PreferNoSchedule' | 'NoExecute' | (string & {});
+        }[]
+      | null
+      | undefined;
+    /** How many nodes of the pool an update replaces at a time; a wave has at most 20. Changing it replaces no machine. Default: 1. */
+    readonly maxSurge?: number | `${number}` | undefined;
     /** Set to false for machines that run no services or pods, such as database servers. They still get DNS names, health checks and replacement. Default: true. */
     readonly pods?: boolean | ('true' | 'false') | undefined;
     /** Kubernetes labels for the nodes of the pool. Default: none. */
