@@ -1,5 +1,4 @@
 import { Context } from '@temporalio/activity';
-import { ZonewrightError } from '../../domain/errors.ts';
 import {
   hashOfDestroyPlan,
   nextResourcesToDelete,
@@ -12,6 +11,7 @@ import {
   type ManifestEntry,
   type ManifestEntrySelector,
   type ZoneOverview,
+  assertZoneIsNew,
 } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
@@ -27,16 +27,9 @@ export const manifestQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => {
     /** Preflight check for a new zone: it must not exist yet, and this worker must be allowed to write its manifest. */
     'manifest.writable': asActivity(
       'check that the zone manifest is writable',
-      async (name: S3ObjectLocation) => {
+      async ({ operation, ...name }: S3ObjectLocation & { readonly operation?: string }) => {
         const signal = Context.current().cancellationSignal;
-        const existing = await readManifest(s3, name, signal);
-        if (existing !== undefined && existing.manifest.state !== 'destroyed') {
-          const { zone, state } = existing.manifest;
-          throw new ZonewrightError(
-            'Conflict',
-            `Cannot create zone "${zone}": it already exists (state: ${state})`,
-          );
-        }
+        assertZoneIsNew((await readManifest(s3, name, signal))?.manifest, operation);
         await assertObjectWritable(s3, name, signal);
       },
     ),

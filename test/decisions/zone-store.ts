@@ -16,6 +16,7 @@ import {
   withoutManifestEntries,
   withZoneState,
   type ZoneManifest,
+  assertZoneIsNew,
 } from '../../domain/zone/state/manifest.ts';
 import { withUpgradedKubernetes } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
@@ -57,7 +58,7 @@ type StoreActivity = Extract<
 
 /** The zone store activities, using the real domain logic on an in-memory manifest and services record. */
 export const zoneStore: Pick<Responses, StoreActivity> = {
-  'manifest.writable': () => undefined,
+  'manifest.writable': ({ operation }, world) => assertZoneIsNew(world.manifest, operation),
   'manifest.open': ({ spec, facts, operation, at }, world) => {
     if (world.manifest && world.manifest.state !== 'destroyed')
       throw new ZonewrightError('Conflict', `Cannot begin the manifest: the zone is ${world.manifest.state}`);

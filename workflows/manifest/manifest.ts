@@ -62,11 +62,13 @@ export function createManifestWriter(
     if (stuck.length === 0) operation.markZoneEnded();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
   };
+  const isOpen = stepOutputsFromEarlierRuns(operation).size > 0;
+  if (isOpen) operation.afterFailure(recordFailure);
   return {
     ...ledger,
     open: async () => {
-      if (stepOutputsFromEarlierRuns(operation).size === 0)
-        await operation.mutate['manifest.open']({ ...change(), spec, facts }, 'creating the manifest');
+      if (isOpen) return;
+      await operation.mutate['manifest.open']({ ...change(), spec, facts }, 'creating the manifest');
       operation.afterFailure(recordFailure);
     },
     close: async (state) => {

@@ -84,6 +84,7 @@ export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
   });
 
 async function createActiveZone(operation: Operation, input: Input): Promise<Checkpoint> {
+  const manifest = createManifestWriter(operation, input);
   const plan: ZonePlan & { readonly later?: RemainingWorkerNodeBatches } = needsWorkerNodeBatches(input.spec)
     ? await storePlanAndReturnSummary(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
@@ -92,7 +93,6 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   await refuseOtherAccount(operation, plan);
   if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
   await obtainPlanApproval(operation, hash, `create zone ${domain}`);
-  const manifest = createManifestWriter(operation, input);
   await manifest.open();
   const { ground, machines } = splitStepsAtFirstInstance(plan.steps);
   const baseRefs = await applyPlan(operation, ground, { ledger: manifest, inRuns: true });
@@ -128,7 +128,7 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
 const CHECKS_WRITE_ACCESS = 'create-looks-whether-it-may-write';
 
 const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan): Promise<void> => {
-  const name = { bucket, key: manifestKey(zone) };
+  const name = { bucket, key: manifestKey(zone), operation: operation.id };
   const summary = `checking write access to "${name.key}"`;
   await operation.asStep(
     'checks/manifest',

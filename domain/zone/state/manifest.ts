@@ -312,3 +312,13 @@ export const isDeletedImplicitly = ({
   kind === 'route' ||
   (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind) ||
   /^machines\/[^/]+\/names$/.test(step);
+
+/** @param operation the creation, which finds its own manifest after it has continued as new */
+export function assertZoneIsNew(existing: ZoneManifest | undefined, operation: string | undefined): void {
+  if (existing === undefined || existing.state === 'destroyed') return;
+  if (operation !== undefined && existing.operation === operation) return;
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot create zone "${existing.zone}": it already exists (state: ${existing.state})`,
+  );
+}

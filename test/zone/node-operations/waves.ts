@@ -91,7 +91,7 @@ export function testWindows(zone: OwnZone) {
     await startBeforeWindow(zone, DAY);
     const [worker] = (await machinesOf(zone.name, 'worker-*')).keys();
     for (const label of ['other=yes', 'other-'])
-      await good('node', 'label', zone.name, worker, label, '--yes', '--queue');
+      await good('node', 'label', zone.name, worker, label, '--yes');
     await good('op', 'abort', id, '--yes', '--reason', 'not this week');
     await ended('aborted');
     assert.equal(await labelled(), '');
