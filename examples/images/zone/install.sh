@@ -55,3 +55,9 @@ pack busybox busybox '"Cmd":["/bin/sh"]'
 install -d "$work/coredns/bin"
 install -m 0755 /usr/local/bin/coredns "$work/coredns/bin/coredns"
 pack coredns coredns '"Entrypoint":["/bin/coredns"]'
+
+# Import them now, which saves each worker node that work before its kubelet can start.
+systemctl daemon-reload
+systemctl start containerd.service
+/usr/local/lib/zonewright/import-images
+systemctl stop containerd.service
