@@ -52,7 +52,7 @@ export async function advanceStandIns(
     : pods.filter((pod) => isStandIn(summarizePod(pod)) && !summarizePod(pod).withdrawn);
   const started = (await candidatesAmong(drain, lacking)).map((one) => start(drain, one));
   const waits = [
-    ...(await Promise.all([...started, ...standIns.map((one) => advance(drain, one))])),
+    ...(await Promise.all([...started, ...standIns.map((one) => advance(drain, one, pods))])),
     ...foreign.map((pod) => held(pod, 'it stands in for an instance that is still moving')),
   ].filter((wait) => wait !== undefined);
   const free = pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
@@ -87,12 +87,20 @@ async function start({ cluster }: Drain, candidate: StandInCandidate): Promise<E
   }
 }
 
-async function advance(drain: Drain, standIn: StandIn): Promise<EvictionStatus | undefined> {
+/** @param pods those that the drain still waits for */
+async function advance(
+  drain: Drain,
+  standIn: StandIn,
+  pods: readonly V1Pod[],
+): Promise<EvictionStatus | undefined> {
   const { cluster, node } = drain;
   const { pod, original, isOptional, isSurplus } = standIn;
   if (Date.now() > standIn.renewedAt + RENEW_MS) await renewStandIn(cluster, standIn);
-  if (original?.spec?.nodeName === node && !isSurplus)
-    return serves(original) ? holdOriginal(drain, standIn, original) : undefined;
+  if (original?.spec?.nodeName === node && !isSurplus) {
+    if (serves(original)) return holdOriginal(drain, standIn, original);
+    // An evicted pod finishes shortly before it is deleted. The drain must not end in between.
+    if (pods.some(({ metadata }) => metadata?.uid === original.metadata?.uid)) return undefined;
+  }
   // The stand-in may have taken the only place that has enough CPU or memory.
   if (isOptional && lacksRoom(original) && pod?.spec?.nodeName) {
     await deleteStandIn(cluster, standIn);

@@ -163,6 +163,26 @@ test('moves a service from manifests without changing what its autoscaler scales
   assert.equal(await generation(), first);
 });
 
+test('a drain does not end while an evicted pod has finished but still exists', async () => {
+  await deploy(1);
+  const [{ metadata, spec }] = await pods();
+  const pod = { name: metadata.name, namespace: metadata.namespace };
+  const setFinalizers = (finalizers) =>
+    api.core.patchNamespacedPod({ ...pod, body: { metadata: { finalizers } } });
+  await setFinalizers(['example.com/slow']);
+  await cordon(spec.nodeName);
+  await eventually('the eviction', async () => {
+    await step(spec.nodeName);
+    return (await api.core.readNamespacedPod(pod)).metadata.deletionTimestamp;
+  });
+  await api.core.patchNamespacedPodStatus({ ...pod, body: { status: { phase: 'Succeeded' } } });
+  const { state } = await step(spec.nodeName);
+  await setFinalizers(null);
+  assert.equal(state, 'left');
+  await drain(spec.nodeName);
+  await settlesAt(1);
+});
+
 test('an undo stops a stand-in, and the border stops an abandoned one', async () => {
   await deploy(1);
   const [node] = await usedNodes();
