@@ -115,7 +115,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   operations: {
     method:
-      'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. Calls are those of the CLI and the Temporal workers, without those of machines. The baselines are the boot and the termination of a plain instance in the same sandbox. The roll replaces five instances under 200 requests per second, with a soak of one second; its baseline is the part of the roll in which the new instances start. The backup includes its test restore, and the restore replaces the director. This etcd is almost empty: see [backup](#backup) for a large one.',
+      'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. Calls are those of the CLI and the Temporal workers, without those of machines. The baselines are the boot and the termination of a plain instance in the same sandbox. The roll replaces five instances under 200 requests per second, with a soak of one second; its baseline is the part of the roll in which the new instances start. The backup includes its test restore, and the restore replaces the director. This etcd is almost empty: see [backup](#backup) for a large one.\n\nAll machines, Temporal and the emulator share the two cores, so an operation takes at least half its CPU time. A creation also waits 15 s for its instance profiles before any machine can boot. A join needs a boot, certificates, the kubelet and a test pod, one after another. A restore first proves a safety backup, and stops the old director before the new etcd starts.',
     tables: [
       {
         head: ['operation', 'time', 'baseline', 'S3 calls', 'other AWS calls'],
@@ -173,7 +173,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   waves: {
     method:
-      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services.',
+      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services. The six waves therefore have no waiting to overlap, and the two cores bound the time. In a sample of 45 s, the AWS emulator took 27 s of CPU time, Temporal 13 s, Kubernetes 15 s and zonewright 19 s.',
     tables: [
       columnPerGroup(same('one node', '100 nodes'), same('time', 'S3 calls', 'other AWS calls')),
       list('100 nodes', same('ratio to one node')),
