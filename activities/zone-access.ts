@@ -25,6 +25,10 @@ export interface BackupAccess {
    */
   readonly s3: S3Client;
   readonly scratch: ScratchEtcdSettings;
+  /** Write nothing to the source: neither the nonce nor the canary Secret. */
+  readonly readOnly?: true;
+  /** Encrypt snapshots with the first key of this file. It is read at each use, so a new key needs no restart. */
+  readonly snapshotKeyFile?: string | undefined;
   /** What is needed to run an API server on a backup. Without it, backups get no canary Secret. */
   readonly apiServer?: {
     /** The kube-apiserver binary. */

@@ -11,6 +11,7 @@ import { ClientError } from './errors.ts';
 import { awsConnectionOf, replicaConnectionOf, withReloadedCredentials, type Connection } from './roles.ts';
 import type { ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
+import { withS3Fallbacks } from './backups/s3-fallbacks.ts';
 
 export interface AwsClients {
   readonly ec2: EC2Client;
@@ -89,7 +90,7 @@ async function withClients<T>(
   let kms: KMSClient | undefined;
   const clients = {
     route53: new Route53Client(config),
-    s3: new S3Client({ ...config, forcePathStyle: context.aws.endpoint !== undefined }),
+    s3: withS3Fallbacks(new S3Client({ ...config, forcePathStyle: context.aws.endpoint !== undefined })),
     sts: new STSClient(config),
   };
   try {

@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import type { Etcd3 } from 'etcd3';
 import { ZonewrightError } from '../../domain/errors.ts';
@@ -31,11 +30,14 @@ import {
   withEtcdMemberForSnapshot,
   type SnapshotMarker,
   type SnapshotSourceMember,
+  readSnapshotMarker,
 } from './snapshot.ts';
 import { hashAtRevision, countKeysAtRevision } from './state.ts';
 import { readSnapshotRecord, withDownloadedSnapshot } from './stored-snapshot.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { BackupAccess } from '../zone-access.ts';
+import { encryptStream } from '../../connections/backups/age.ts';
+import { readSnapshotKeys } from '../../connections/backups/snapshot-keys.ts';
 
 export interface SnapshotInput {
   readonly bucket: string;
@@ -60,10 +62,12 @@ export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernet
   'etcd.snapshot': asActivity('back up etcd', async (input: SnapshotInput): Promise<SnapshotRecord> => {
     const signal = Context.current().cancellationSignal;
     // The canary comes first, so that a member which has reached the marker's revision has it too.
-    const canary = kubernetes && access.apiServer && (await writeCanary(kubernetes, signal));
-    const mark = await writeSnapshotMarker(etcd);
+    const canary = access.readOnly
+      ? undefined
+      : kubernetes && access.apiServer && (await writeCanary(kubernetes, signal));
+    const mark = await (access.readOnly ? readSnapshotMarker(etcd) : writeSnapshotMarker(etcd));
     const record = await withEtcdMemberForSnapshot(etcd, mark, (member) =>
-      takeSnapshot(access.s3, input, member, mark, signal),
+      takeSnapshot(access, input, member, mark, signal),
     );
     return { ...record, ...canary };
   }),
@@ -104,38 +108,48 @@ export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernet
 });
 
 async function takeSnapshot(
-  s3: S3Client,
+  { s3, snapshotKeyFile }: BackupAccess,
   { bucket, folder, backup }: SnapshotInput,
   member: SnapshotSourceMember,
   mark: SnapshotMarker,
   signal: AbortSignal,
 ): Promise<SnapshotRecord> {
-  const { activityId, attempt: tried } = Context.current().info;
   const startedAt = new Date().toISOString();
-  // The random suffix keeps keys unique even if a restored Temporal server dispatches the same attempt twice.
-  const attempt = `${activityId}-${tried}-${randomBytes(4).toString('hex')}`;
+  const attempt = newAttemptId();
   const key = backupKeys(folder).snapshot(attempt);
   const onBytes = throttledProgress(
     (bytes) => `${formatMegabytes(bytes)} of about ${formatMegabytes(member.dbBytes)} uploaded`,
   );
+  const [secret] = snapshotKeyFile === undefined ? [] : await readSnapshotKeys(snapshotKeyFile);
   const bytes = streamSnapshot(member, signal);
   const first = await bytes.next();
   const state = readEtcdKeyCountAndHash(member, mark.revision);
   // The query runs while the member streams the snapshot. An error surfaces when it is awaited, after the upload.
   state.catch(() => undefined);
-  const uploaded = await uploadStream(s3, { bucket, key }, prepend(first, bytes), { signal, onBytes });
+  const body = secret ? encryptStream(prepend(first, bytes), secret) : prepend(first, bytes);
+  // An upload that fails before it reads would leave the member's read transaction open.
+  const uploaded = await uploadStream(s3, { bucket, key }, body, { signal, onBytes }).finally(() =>
+    bytes.return(),
+  );
   return {
     format: 1,
     backup,
     attempt,
     key,
     ...uploaded,
+    ...(secret && { encryption: { format: 'age', keyId: secret.id } }),
     ...mark,
     ...(await state),
     source: member.source,
     startedAt,
     endedAt: new Date().toISOString(),
   };
+}
+
+/** The random suffix keeps keys unique even if a restored Temporal server dispatches the same attempt twice. */
+function newAttemptId(): string {
+  const { activityId, attempt } = Context.current().info;
+  return `${activityId}-${attempt}-${randomBytes(4).toString('hex')}`;
 }
 
 async function* prepend(first: IteratorResult<Buffer, void>, rest: AsyncGenerator<Buffer>) {
@@ -162,6 +176,7 @@ async function gatherEvidence(
   const apiServer = record.canary && settings && (await prepareApiServer(access, settings));
   return withDownloadedSnapshot(access, bucket, record, signal, async ({ workDir, file, object }) => {
     if (object === undefined) return {};
+    if (object.undecryptable !== undefined) return { object, refused: object.undecryptable };
     reportProgress('restoring the snapshot into a scratch etcd');
     try {
       return await withRestoredEtcd(access.scratch, workDir, file, signal, async (etcd) => {

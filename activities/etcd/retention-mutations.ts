@@ -31,9 +31,12 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
       await putS3DocumentIfAbsent(s3, { bucket, key: backupKeys(folder).record }, record);
       const ended = await abortUploads(s3, bucket, folder, signal);
       const versions = await listObjectVersions(s3, bucket, folder, signal);
+      // Some stores report a version id in only one of an upload and a listing.
+      const isRecorded = (id: string): boolean =>
+        id === record.versionId || [id, record.versionId].includes('null');
       const strays = versions.filter(
         ({ key, versionId }) =>
-          key.endsWith('/snapshot.db') && !(key === record.key && versionId === record.versionId),
+          key.endsWith('/snapshot.db') && !(key === record.key && isRecorded(versionId)),
       );
       for (const { key, versionId } of strays)
         await deleteS3ObjectVersion(s3, { bucket, key }, versionId, signal);

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { connect, constants, type ClientHttp2Stream } from 'node:http2';
 import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
@@ -13,6 +12,7 @@ import {
   type EtcdAccess,
 } from '../cloud/etcd/client.ts';
 import { hashAtRevision, countKeysAtRevision } from './state.ts';
+import { assertEtcdUsable, etcdTlsOptions } from '../../connections/backups/etcd-check.ts';
 
 const NONCE_KEY = '/zonewright/backup';
 const DELAY_MS = 2_000;
@@ -30,7 +30,22 @@ export interface SnapshotSourceMember {
 }
 
 /** The nonce and revision that a snapshot must contain, which show that it was taken after the backup started. */
-export type SnapshotMarker = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms'>;
+export type SnapshotMarker = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms' | 'readOnly'>;
+
+/** Takes the marker from a linearizable read, whose revision includes every write that etcd has acknowledged. */
+export async function readSnapshotMarker(access: EtcdAccess): Promise<SnapshotMarker> {
+  const read = async (client: Etcd3): Promise<SnapshotMarker> => {
+    const [alarms, { header }] = await Promise.all([listEtcdAlarms(client), client.get(NONCE_KEY).exec()]);
+    return { revision: header.revision, alarms, readOnly: true };
+  };
+  try {
+    return await withEtcdVoters(access, read, toRetryableEtcdError('etcd', access, DELAY_MS));
+  } catch (error) {
+    // Waiting does not help if the cause is an expired certificate.
+    await assertEtcdUsable(access);
+    throw error;
+  }
+}
 
 /**
  * Writes a nonce that no earlier snapshot can contain. An etcd with an active alarm is read-only;
@@ -177,16 +192,12 @@ const PREFIX_BYTES = 5;
  * @throws {Error} the member's error, or the signal's abort reason
  */
 export async function* readSnapshot(
-  { caFile, certFile, keyFile }: EtcdAccess,
+  access: EtcdAccess,
   endpoint: string,
   signal: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
   const session = connect(endpoint, {
-    ca: readFileSync(caFile),
-    cert: readFileSync(certFile),
-    key: readFileSync(keyFile),
-    // Member certificates contain this name in addition to their IP addresses.
-    servername: 'localhost',
+    ...etcdTlsOptions(access, endpoint),
     settings: { initialWindowSize: WINDOW_BYTES },
   });
   session.once('connect', () => session.setLocalWindowSize(WINDOW_BYTES));

@@ -31,7 +31,15 @@ export async function hashAtRevision(client: Etcd3, revision: string) {
     client: { exec(service: string, method: string, input: object, options: object): Promise<unknown> };
   };
   const options = await fullReadDeadline(client);
-  const answer = (await pool.exec('Maintenance', 'HashKV', { revision }, options)) as IHashKVResponse;
+  const hashAt = (at: string) =>
+    pool.exec('Maintenance', 'HashKV', { revision: at }, options) as Promise<IHashKVResponse>;
+  const answer = await hashAt(revision).catch(async (error: Error) => {
+    if (!error.message.includes('compacted')) throw error;
+    // An older etcd that is idle and fully compacted hashes its current revision only if the request names none.
+    const current = await hashAt('0');
+    if (current.header.revision !== revision) throw error;
+    return current;
+  });
   return { hash: String(answer.hash), compactRevision: answer.compact_revision };
 }
 

@@ -1,10 +1,13 @@
 /** Reads etcd snapshots and their records from the zone store. */
-import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
-import { createHash } from 'node:crypto';
-import { createWriteStream } from 'node:fs';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
+import {
+  fetchSnapshot,
+  isDiskFull,
+  type FetchedSnapshot,
+  type SnapshotDownload,
+  type StoredSnapshot,
+} from '../../connections/backups/download.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   backupKeys,
@@ -13,7 +16,7 @@ import {
   type SnapshotRecord,
 } from '../../domain/etcd/backup.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
+import { cloudErrorCode } from '../cloud/aws/errors.ts';
 import { readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
@@ -29,15 +32,14 @@ export async function readSnapshotRecord(
   return object && parseStoredJsonText(snapshotRecordSchema, object.text, `"${name.bucket}/${name.key}"`);
 }
 
-/** A snapshot object in the zone store, with its expected size and checksum. */
-export type StoredSnapshot = Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256'>;
+export type { StoredSnapshot };
 
 export interface DownloadedSnapshot {
   /** A scratch directory, which contains `file`. */
   readonly workDir: string;
   readonly file: string;
   /** What was downloaded; `undefined` if the version does not exist. */
-  readonly object: Pick<StoredSnapshot, 'bytes' | 'sha256'> | undefined;
+  readonly object: FetchedSnapshot | undefined;
 }
 
 /** Disk space reserved for etcd's write-ahead log, which is allocated in 64 MB files. */
@@ -49,7 +51,7 @@ const WAL_BYTES = 128 * 1024 * 1024;
  * @throws {ZonewrightError} `GateFailed` before the download, if the disk has no room for the file and its restored copy
  */
 export const withDownloadedSnapshot = <T>(
-  { s3, scratch }: BackupAccess,
+  { s3, scratch, snapshotKeyFile: keyFile }: BackupAccess,
   bucket: string,
   record: StoredSnapshot,
   signal: AbortSignal,
@@ -59,42 +61,33 @@ export const withDownloadedSnapshot = <T>(
     // Check only now, because the directories of killed processes have just been deleted.
     await requireDiskSpace(scratch.folder, 2 * record.bytes + WAL_BYTES);
     const file = join(workDir, 'snapshot.db');
-    return body({ workDir, file, object: await downloadSnapshot(s3, { bucket, record, file }, signal) });
+    return body({
+      workDir,
+      file,
+      object: await downloadSnapshot(s3, { bucket, record, file, keyFile }, signal),
+    });
   }).catch((error: unknown) => {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    if (!isDiskFull(error)) throw error;
     const message = `Cannot restore into "${scratch.folder}": the disk is full`;
     throw new ZonewrightError('GateFailed', message, { cause: error });
   });
 
-interface Fetch {
-  readonly bucket: string;
-  readonly record: StoredSnapshot;
-  readonly file: string;
-}
-
-/** Downloads the recorded version to a file and returns its hash and size, or `undefined` if it does not exist. */
-export async function downloadSnapshot(s3: S3Client, { bucket, record, file }: Fetch, signal: AbortSignal) {
-  const { key: Key, versionId } = record;
-  const version = versionId === 'null' ? {} : { VersionId: versionId };
-  const command = new GetObjectCommand({ Bucket: bucket, Key, ...version });
-  const sent = orNoVersion(s3.send(command, { abortSignal: signal }));
-  const answer = await orUnlisted(s3, { bucket, key: Key }, sent, signal);
-  if (answer === undefined) return undefined;
-  const hash = createHash('sha256');
-  let bytes = 0;
+/** Downloads and decrypts the recorded version, and reports progress. Returns `undefined` if it does not exist. */
+export function downloadSnapshot(
+  s3: S3Client,
+  download: SnapshotDownload,
+  signal: AbortSignal,
+): Promise<FetchedSnapshot | undefined> {
+  const { bucket, record } = download;
   const onBytes = throttledProgress(
     (done) => `${formatMegabytes(done)} of ${formatMegabytes(record.bytes)} downloaded`,
   );
-  const counted = async function* (source: AsyncIterable<Uint8Array>) {
-    for await (const chunk of source) {
-      hash.update(chunk);
-      bytes += chunk.length;
-      onBytes(bytes);
-      yield chunk;
-    }
-  };
-  await pipeline(answer.Body as Readable, counted, createWriteStream(file, { mode: 0o600 }), { signal });
-  return { sha256: hash.digest('hex'), bytes };
+  return orUnlisted(
+    s3,
+    { bucket, key: record.key },
+    fetchSnapshot(s3, { ...download, onBytes }, signal),
+    signal,
+  );
 }
 
 /**
@@ -115,15 +108,5 @@ async function orUnlisted<T>(
     const mayRead = await readObject(s3, claim, signal).catch(() => undefined);
     if (mayRead === undefined) throw error;
     return undefined;
-  }
-}
-
-/** Awaits a read; `undefined` if the version does not exist. S3 reports an unknown version as `InvalidArgument`. */
-async function orNoVersion<T>(call: Promise<T>): Promise<T | undefined> {
-  try {
-    return await undefinedIfNotFound(call);
-  } catch (error) {
-    if ((error as Error).name === 'InvalidArgument') return undefined;
-    throw error;
   }
 }

@@ -84,6 +84,10 @@ export const snapshotRecordSchema = z.object({
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   /** S3's composite checksum of the multipart upload: `<base64>-<parts>`. */
   partsSha256: z.string(),
+  /** Present if the object is encrypted. The size and checksums describe the encrypted object. */
+  encryption: z.object({ format: z.literal('age'), keyId: z.string() }).optional(),
+  /** The backup wrote nothing to its source, so it has neither a nonce nor a canary. */
+  readOnly: z.literal(true).optional(),
   /** A marker key written just before the snapshot; absent if an etcd alarm blocked the write. */
   nonce: z.object({ key: z.string(), value: z.string(), revision: z.string() }).optional(),
   /** The canary Secret, written just before the nonce. Borders of 0.1.0 and 0.2.0 write none. */

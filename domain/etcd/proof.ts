@@ -58,13 +58,22 @@ function canaryCheck(written: Canary, found: RestoredCanary): ProofCheck {
 function stateChecks(record: SnapshotRecord, { revision, nonce, keys, hash }: RestoredState): ProofCheck[] {
   return [
     revisionCheck(revision, record.revision, record.lastRevision),
-    nonceCheck(record, nonce),
+    ...(record.readOnly ? corruptionChecks(record) : [nonceCheck(record, nonce)]),
     typeof keys === 'string'
       ? compared(`keys at revision ${record.revision}`, keys, record.keys)
       : uncompared('keys', keys.because),
     hashCheck(record, hash),
   ];
 }
+
+/**
+ * A read-only backup needs no nonce: its revision comes from a linearizable read, and the hash at that revision ties the
+ * snapshot to the source. That is not enough if the source's members disagree with each other.
+ */
+const corruptionChecks = ({ alarms }: SnapshotRecord): ProofCheck[] =>
+  alarms
+    .filter((alarm) => alarm.startsWith('CORRUPT'))
+    .map((alarm) => uncompared('source', `etcd has the alarm ${alarm}`));
 
 function nonceCheck({ nonce: written, alarms }: SnapshotRecord, found: RestoredState['nonce']): ProofCheck {
   if (written === undefined)
@@ -113,7 +122,7 @@ const uncompared = (check: string, because: string): ProofCheck => ({
  * could not be compared.
  */
 export function proofVerdict(checks: readonly ProofCheck[]): ProofRecord['verdict'] {
-  const wasRestored = checks.some(({ check }) => check === 'nonce');
+  const wasRestored = checks.some(({ check }) => check === 'nonce' || check === 'revision');
   if (!wasRestored || checks.some(({ outcome }) => outcome === 'differs')) return 'not proven';
   return checks.every(({ outcome }) => outcome === 'same') ? 'proven' : 'partly proven';
 }

@@ -11,6 +11,7 @@ import { withEc2NotFoundTranslation } from './gone-resources.ts';
 import { withRequestListeners, type RequestListener } from './request-metrics.ts';
 import { withRateLimit } from './rate-limiter.ts';
 import { withRequestRecording } from './recording.ts';
+import { withS3Fallbacks } from '../../../connections/backups/s3-fallbacks.ts';
 
 /** AWS clients, created once per Temporal worker. Resource handlers pick what they use: `Pick<Clients, 'ec2'>`. */
 export interface WorkerAwsClients {
@@ -67,7 +68,9 @@ export function createAwsClients({
     iam: withRateLimit(withMiddleware(new IAMClient(config))),
     kms: withRateLimit(withMiddleware(new KMSClient(config))),
     route53: withRateLimit(withMiddleware(new Route53Client(config))),
-    s3: withMiddleware(new S3Client({ ...config, forcePathStyle: options.endpoint !== undefined })),
+    s3: withMiddleware(
+      withS3Fallbacks(new S3Client({ ...config, forcePathStyle: options.endpoint !== undefined })),
+    ),
     sts: withRateLimit(withMiddleware(new STSClient(config))),
   };
 }

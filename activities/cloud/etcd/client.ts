@@ -1,11 +1,19 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { InterceptingCall, status, type Interceptor } from '@grpc/grpc-js';
+import {
+  InterceptingCall,
+  status,
+  type Interceptor,
+  Channel,
+  credentials,
+  type ChannelOptions,
+} from '@grpc/grpc-js';
 import { Etcd3, type IAlarmRequest, type ITxnRequest } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import type { EtcdCluster } from '../../../domain/etcd/clusters.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
+import { etcdIdentityCheck, hostOfEndpoint } from '../../../connections/backups/etcd-check.ts';
 
 /** Connection settings for one of a zone's etcd clusters. The Temporal worker uses its machine's certificate. */
 export interface EtcdAccess {
@@ -53,17 +61,27 @@ export function connectEtcd(
   endpoints: readonly string[],
   deadlineMs = DEADLINE_MS,
 ): Etcd3 {
+  const [rootCertificate, certChain, privateKey] = [
+    readFileSync(caFile),
+    readFileSync(certFile),
+    readFileSync(keyFile),
+  ];
   return new Etcd3({
     hosts: [...endpoints],
-    credentials: {
-      rootCertificate: readFileSync(caFile),
-      certChain: readFileSync(certFile),
-      privateKey: readFileSync(keyFile),
-    },
+    credentials: { rootCertificate, certChain, privateKey },
     grpcOptions: {
       'grpc.enable_http_proxy': 0,
-      // Member certificates include this name as well as their IP addresses, which the client cannot verify.
+      // TLS does not allow an IP address as the server name.
       'grpc.ssl_target_name_override': 'localhost',
+      // etcd3 has no option for verifying a member's certificate.
+      channelFactoryOverride: (address: string, _credentials: unknown, options: ChannelOptions) => {
+        const verify = { checkServerIdentity: etcdIdentityCheck(`https://${address}`) };
+        return new Channel(
+          address,
+          credentials.createSsl(rootCertificate, privateKey, certChain, verify),
+          options,
+        );
+      },
       // Measuring the services' etcd usage reads many keys at once. The default limit is 4 MiB.
       'grpc.max_receive_message_length': 64 * 2 ** 20,
     },
@@ -175,9 +193,9 @@ export const toRetryableEtcdError =
 
 /** True if the endpoint accepts a TCP connection in time. A gRPC call would keep redialing a dead endpoint. */
 function acceptsConnections(endpoint: string): Promise<boolean> {
-  const { hostname, port } = new URL(endpoint);
+  const { port } = new URL(endpoint);
   return new Promise((resolve) => {
-    const socket = connect({ host: hostname, port: Number(port), timeout: DIAL_MS });
+    const socket = connect({ host: hostOfEndpoint(endpoint), port: Number(port || 443), timeout: DIAL_MS });
     const finish = (isAccepted: boolean) => () => {
       socket.destroy();
       resolve(isAccepted);

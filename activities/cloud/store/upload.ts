@@ -17,6 +17,7 @@ import { allPages } from '../../../domain/pagination.ts';
 import { fromCloudError, ignoreNotFound } from '../aws/errors.ts';
 import type { S3ObjectLocation } from './objects.ts';
 import { requireAwsResponseField } from '../aws/tags.ts';
+import { isNotImplemented } from '../../../connections/backups/s3-fallbacks.ts';
 
 export interface UploadOptions {
   readonly signal: AbortSignal;
@@ -51,16 +52,18 @@ export async function uploadStream(
   const { bucket: Bucket, key: Key } = name;
   const { signal } = options;
   const begin = new CreateMultipartUploadCommand({ Bucket, Key, ChecksumAlgorithm: 'SHA256' });
-  const { UploadId } = await s3.send(begin, { abortSignal: signal });
+  const { UploadId, ChecksumAlgorithm } = await s3.send(begin, { abortSignal: signal });
   const upload = { Bucket, Key, UploadId: requireAwsResponseField(UploadId, 'UploadId') };
   try {
     const sent = await sendParts(s3, upload, source, options);
-    const complete = new CompleteMultipartUploadCommand({
-      ...upload,
-      IfNoneMatch: '*',
-      MultipartUpload: { Parts: [...sent.parts] },
-    });
-    const { VersionId = 'null' } = await s3.send(complete, { abortSignal: signal });
+    // A store without S3's checksums echoes none. The signature of each part still covers its SHA-256.
+    const hasChecksums = ChecksumAlgorithm !== undefined || sent.parts.some(({ isEchoed }) => isEchoed);
+    const Parts = sent.parts.map(({ PartNumber, ETag, ChecksumSHA256 }) => ({
+      PartNumber,
+      ETag,
+      ...(hasChecksums && { ChecksumSHA256 }),
+    }));
+    const VersionId = await completeUpload(s3, upload, Parts, signal);
     const { bytes, sha256, partsSha256 } = sent;
     await compareStored(s3, { ...name, versionId: VersionId }, { bytes, partsSha256 }, signal);
     return { versionId: VersionId, bytes, sha256, partsSha256 };
@@ -69,6 +72,23 @@ export async function uploadStream(
     await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
     throw error;
   }
+}
+
+/** Returns the version id. Some stores support conditions only on PutObject; a snapshot's key is unique anyway. */
+async function completeUpload(
+  s3: S3Client,
+  upload: MultipartUploadRef,
+  Parts: CompletedPart[],
+  abortSignal: AbortSignal,
+): Promise<string> {
+  const complete = (IfNoneMatch?: string) =>
+    s3.send(new CompleteMultipartUploadCommand({ ...upload, IfNoneMatch, MultipartUpload: { Parts } }), {
+      abortSignal,
+    });
+  const { VersionId = 'null' } = await complete('*').catch((error: Error) =>
+    isNotImplemented(error) ? complete() : Promise.reject(error),
+  );
+  return VersionId;
 }
 
 async function sendParts(
@@ -121,10 +141,10 @@ async function compareStored(
     ...(versionId === 'null' ? {} : { VersionId: versionId }),
   });
   const { ContentLength, ChecksumSHA256 = '' } = await s3.send(command, { abortSignal: signal });
-  // Some S3 implementations omit the number of parts.
+  // Some S3 implementations omit the number of parts, or the whole checksum.
   const [stored] = ChecksumSHA256.split('-');
   const [expected] = sent.partsSha256.split('-');
-  if (ContentLength === sent.bytes && stored === expected) return;
+  if (ContentLength === sent.bytes && (stored === expected || stored === '')) return;
   throw new ZonewrightError(
     'GateFailed',
     `Version ${versionId} of "${Bucket}/${Key}" differs from the upload: S3 has ${ContentLength} bytes with checksum ${ChecksumSHA256 || '(none)'}, expected ${sent.bytes} bytes with checksum ${sent.partsSha256}`,
@@ -172,12 +192,17 @@ export interface MultipartUploadRef {
   readonly UploadId: string;
 }
 
+interface SentPart extends CompletedPart {
+  /** Whether the store's response repeated the part's checksum. */
+  readonly isEchoed: boolean;
+}
+
 /** Uploads a few parts in parallel and reuses their buffers. */
 class PartUploader {
   readonly #s3: S3Client;
   readonly #upload: MultipartUploadRef;
   readonly #signal: AbortSignal;
-  readonly #parts: CompletedPart[] = [];
+  readonly #parts: SentPart[] = [];
   readonly #digests: Buffer[] = [];
   readonly #free: Buffer<ArrayBuffer>[] = [];
   readonly #flying = new Set<Promise<void>>();
@@ -231,7 +256,7 @@ class PartUploader {
   }
 
   /** @throws {Error} the error of the first part that failed */
-  completed(): { readonly parts: readonly CompletedPart[]; readonly partsSha256: string } {
+  completed(): { readonly parts: readonly SentPart[]; readonly partsSha256: string } {
     if (this.#failure !== undefined) throw this.#failure;
     const digest = createHash('sha256').update(Buffer.concat(this.#digests)).digest('base64');
     return { parts: this.#parts, partsSha256: `${digest}-${this.#parts.length}` };
@@ -244,13 +269,13 @@ async function sendPart(
   part: UploadPartCommandInput,
   digest: Buffer,
   signal: AbortSignal,
-): Promise<CompletedPart> {
+): Promise<SentPart> {
   const ChecksumSHA256 = digest.toString('base64');
   for (let attempt = 1; ; attempt++) {
     try {
       const command = signedWith(digest, new UploadPartCommand({ ...part, ChecksumSHA256 }));
-      const { ETag } = await s3.send(command, { abortSignal: signal });
-      return { PartNumber: part.PartNumber, ETag, ChecksumSHA256 };
+      const { ETag, ChecksumSHA256: echoed } = await s3.send(command, { abortSignal: signal });
+      return { PartNumber: part.PartNumber, ETag, ChecksumSHA256, isEchoed: echoed !== undefined };
     } catch (error) {
       const isTransient = fromCloudError('upload a part', error)?.type === 'CloudUnavailable';
       if (!isTransient || attempt === MAX_ATTEMPTS || signal.aborted) throw error;

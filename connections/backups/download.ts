@@ -1,0 +1,132 @@
+/** Downloads and decrypts the snapshot of a backup, for proofs, restores and the CLI. */
+import { createHash } from 'node:crypto';
+import { createWriteStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { addAbortSignal, type Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import { ZonewrightError } from '../../domain/errors.ts';
+import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
+import { decryptIfEncrypted, DecryptionFailed, NoMatchingKey } from './age.ts';
+import { readSnapshotKeys } from './snapshot-keys.ts';
+
+/** A snapshot object in the zone store, with its expected size and checksum. */
+export type StoredSnapshot = Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'encryption'>;
+
+export interface SnapshotDownload {
+  readonly bucket: string;
+  readonly record: StoredSnapshot;
+  /** Where to write the plain snapshot. Only its owner can read it. */
+  readonly file: string;
+  readonly keyFile?: string | undefined;
+  /** Called with the number of bytes downloaded so far. */
+  readonly onBytes?: (total: number) => void;
+}
+
+/** The size and checksum of the object as it is stored. */
+export interface FetchedSnapshot extends Pick<StoredSnapshot, 'bytes' | 'sha256'> {
+  /** The damage that stopped decryption. The file is then incomplete. */
+  readonly undecryptable?: string;
+}
+
+/**
+ * Writes a backup's plain snapshot to a file, and verifies it against the record. A failure leaves no file.
+ *
+ * @throws {ZonewrightError} `InvalidInput` for a wrong key; `GateFailed` for a missing or damaged object, or a full disk
+ */
+export async function downloadBackup(
+  s3: S3Client,
+  download: SnapshotDownload,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<void> {
+  const { record, file } = download;
+  const refuse = (why: string): Error =>
+    new ZonewrightError('GateFailed', `Cannot download the backup "${record.key}": ${why}`);
+  try {
+    const object = await fetchSnapshot(s3, download, signal);
+    if (object === undefined) throw refuse(`version ${record.versionId} does not exist`);
+    if (object.sha256 !== record.sha256)
+      throw refuse(`it is damaged: its SHA-256 is ${object.sha256}, expected ${record.sha256}`);
+    if (object.undecryptable !== undefined) throw refuse(`it is damaged: ${object.undecryptable}`);
+  } catch (error) {
+    await rm(file, { force: true });
+    throw isDiskFull(error)
+      ? refuse(`the disk of "${file}" is full; ${record.bytes} bytes are needed`)
+      : error;
+  }
+}
+
+export const isDiskFull = (error: unknown): boolean =>
+  ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '');
+
+/**
+ * Like `downloadBackup`, but leaves the verdict to the caller. Returns `undefined` if the version does not exist.
+ *
+ * @throws {ZonewrightError} `InvalidInput` for a wrong key, which says nothing about the backup
+ */
+export async function fetchSnapshot(
+  s3: S3Client,
+  download: SnapshotDownload,
+  signal: AbortSignal,
+): Promise<FetchedSnapshot | undefined> {
+  const { record, file, keyFile, onBytes } = download;
+  const keys = keyFile === undefined ? [] : await readSnapshotKeys(keyFile);
+  if (record.encryption && !keys.some(({ id }) => id === record.encryption?.keyId)) throw wrongKey(download);
+  const body = await openObject(s3, download, signal);
+  if (body === undefined) return undefined;
+  const hash = createHash('sha256');
+  let bytes = 0;
+  const unread = async function* (): AsyncGenerator<Buffer> {
+    for await (const chunk of body.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      hash.update(chunk);
+      bytes += chunk.length;
+      onBytes?.(bytes);
+      yield chunk;
+    }
+  };
+  try {
+    await pipeline(decryptIfEncrypted(unread(), keys), createWriteStream(file, { mode: 0o600 }), { signal });
+    return { sha256: hash.digest('hex'), bytes };
+  } catch (error) {
+    if (!(error instanceof DecryptionFailed)) throw error;
+    // Only the checksum of the whole object tells a wrong key from a damaged header.
+    for await (const _ of unread());
+    const sha256 = hash.digest('hex');
+    if (error instanceof NoMatchingKey && sha256 === record.sha256) throw wrongKey(download);
+    return { sha256, bytes, undecryptable: error.message };
+  } finally {
+    body.destroy();
+  }
+}
+
+function wrongKey({ record: { key, encryption }, keyFile }: SnapshotDownload): ZonewrightError {
+  const which = encryption ? `key ${encryption.keyId}` : 'a key';
+  const why =
+    keyFile === undefined
+      ? 'specify its file with --key-file'
+      : `the key file "${keyFile}" does not have that key`;
+  return new ZonewrightError(
+    'InvalidInput',
+    `Cannot decrypt the backup "${key}": it is encrypted with ${which}; ${why}`,
+  );
+}
+
+async function openObject(
+  s3: S3Client,
+  { bucket, record: { key, versionId } }: SnapshotDownload,
+  abortSignal: AbortSignal,
+): Promise<Readable | undefined> {
+  const version = versionId === 'null' ? {} : { VersionId: versionId };
+  try {
+    const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key, ...version }), {
+      abortSignal,
+    });
+    return addAbortSignal(abortSignal, Body as Readable);
+  } catch (error) {
+    const { name } = error as Error;
+    // S3 reports an unknown version as `InvalidArgument`.
+    const isUnknownVersion = name === 'InvalidArgument' && versionId !== 'null';
+    if (isUnknownVersion || ['NoSuchKey', 'NoSuchVersion', 'NotFound'].includes(name)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,82 @@
+/** Lets an S3 client work with stores that lack versioning or the `x-amz-checksum-*` headers. AWS triggers neither fallback. */
+import { hash } from 'node:crypto';
+import {
+  ListObjectsV2Command,
+  S3ServiceException,
+  type ListObjectVersionsCommandInput,
+  type S3Client,
+} from '@aws-sdk/client-s3';
+import type { HttpRequest } from '@smithy/types';
+
+export function withS3Fallbacks(s3: S3Client): S3Client {
+  addChecksumFallback(s3);
+  addVersionListFallback(s3);
+  return s3;
+}
+
+export const isNotImplemented = (error: unknown): boolean =>
+  error instanceof S3ServiceException &&
+  (error.name === 'NotImplemented' || error.$metadata.httpStatusCode === 501);
+
+const CHECKSUM_HEADER = /^x-amz-(sdk-)?checksum-/i;
+
+const rejectsChecksums = (error: unknown): boolean =>
+  isNotImplemented(error) ||
+  (error instanceof S3ServiceException &&
+    error.$metadata.httpStatusCode === 400 &&
+    /(unsupported|not supported).*checksum|checksum.*(unsupported|not supported)|missing.*content-md5/i.test(
+      error.message,
+    ));
+
+/** Repeats a rejected request with Content-MD5. If that succeeds, later requests use it from the start. */
+function addChecksumFallback(s3: S3Client): void {
+  let usesMd5 = false;
+  s3.middlewareStack.add(
+    (next) => async (args) => {
+      const { headers, body = '' } = args.request as HttpRequest;
+      const names = Object.keys(headers).filter((name) => CHECKSUM_HEADER.test(name));
+      const isRepeatable = typeof body === 'string' || body instanceof Uint8Array;
+      if (names.length === 0 || !isRepeatable) return next(args);
+      try {
+        if (!usesMd5) return await next(args);
+      } catch (error) {
+        if (!rejectsChecksums(error)) throw error;
+      }
+      for (const name of names) delete headers[name];
+      if (body.length > 0) headers['content-md5'] = hash('md5', body, 'base64');
+      const result = await next(args);
+      usesMd5 = true;
+      return result;
+    },
+    { name: 'checksumFallback', step: 'build', priority: 'low' },
+  );
+}
+
+/** Lists the objects of a store that cannot list versions. */
+function addVersionListFallback(s3: S3Client): void {
+  s3.middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        try {
+          return await next(args);
+        } catch (error) {
+          if (commandName !== 'ListObjectVersionsCommand' || !isNotImplemented(error)) throw error;
+          const { Bucket, Prefix, KeyMarker: StartAfter } = args.input as ListObjectVersionsCommandInput;
+          const {
+            Contents = [],
+            IsTruncated,
+            $metadata,
+          } = await s3.send(new ListObjectsV2Command({ Bucket, Prefix, StartAfter }));
+          const Versions = Contents.map(({ Key, LastModified, Size }) => ({
+            Key,
+            LastModified,
+            Size,
+            IsLatest: true,
+          }));
+          const NextKeyMarker = IsTruncated ? Contents.at(-1)?.Key : undefined;
+          return { response: undefined, output: { Versions, IsTruncated, NextKeyMarker, $metadata } };
+        }
+      },
+    { name: 'versionListFallback', step: 'initialize' },
+  );
+}
