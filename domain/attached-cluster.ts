@@ -1,0 +1,56 @@
+/** A cluster that zonewright did not create, and only backs up. Operations take its name where they take a zone's. */
+import { z } from 'zod';
+import type { BackupOrigin } from './etcd/backup.ts';
+
+/** The operations that serve an attached cluster. All others need a zone's machines or manifest. */
+export const ATTACHED_CLUSTER_OPERATIONS = ['EtcdBackupRestore', 'ProveBackup', 'RestoreObjects'] as const;
+
+/** Clusters and zones share folders and task queues, so a name can be neither a zone's nor a misspelling of one. */
+export const attachedClusterNameSchema = z
+  .string()
+  .regex(
+    /^(?!zone-*\d*$)[a-z]([a-z0-9-]{0,30}[a-z0-9])?$/,
+    'up to 32 lower-case letters, digits and dashes that begin with a letter, e.g. "prod"; names like "zone03" are reserved for zones',
+  );
+
+export const isAttachedClusterName = (name: string): boolean =>
+  attachedClusterNameSchema.safeParse(name).success;
+
+export const ATTACHED_CLUSTERS_PREFIX = 'attached/';
+export const attachedClusterKey = (name: string): string => `${ATTACHED_CLUSTERS_PREFIX}${name}.json`;
+
+/** The record in the zone store. Credentials and their paths stay on the machine of the cluster's Temporal worker. */
+export const attachedClusterSchema = z.object({
+  format: z.literal(1),
+  name: attachedClusterNameSchema,
+  environment: z.string().min(1),
+  /** The record of a detached cluster stays, so that its backups are still its own if it is attached again. */
+  state: z.enum(['attached', 'detached']),
+  /** When this etcd cluster was first attached under this name. */
+  attachedAt: z.iso.datetime(),
+  actor: z.string(),
+  /** The host name of the machine that has the credentials. */
+  host: z.string(),
+  etcd: z.object({ clusterId: z.string(), version: z.string() }),
+  /** Absent without a kubeconfig, in which case no objects can be restored. */
+  kubernetesVersion: z.string().optional(),
+  /** Whether zonewright encrypts the snapshots with a key file. */
+  snapshotsEncrypted: z.boolean(),
+  /** Whether etcd had Secrets when the cluster was attached, and the API server had encrypted all of them. */
+  secretsEncrypted: z.boolean(),
+});
+export type AttachedCluster = z.output<typeof attachedClusterSchema>;
+
+/** An attached cluster has no DNS domain, so its backups carry its name in that field. */
+export const backupOriginOf = ({ name, attachedAt }: AttachedCluster): BackupOrigin => ({
+  zone: name,
+  domain: name,
+  zoneCreatedAt: attachedAt,
+});
+
+export const readableSecretsWarnings = (cluster: AttachedCluster, bucket: string): string[] =>
+  cluster.snapshotsEncrypted || cluster.secretsEncrypted
+    ? []
+    : [
+        `Secrets are stored readable: every reader of the bucket "${bucket}" can read those of ${cluster.name}. To encrypt the snapshots, run "zonewright etcd attach ${cluster.name} --key-file <file>"`,
+      ];
