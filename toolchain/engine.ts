@@ -30,7 +30,7 @@ type Lookup = (name: string) => Tool | undefined;
 /** The variable that overrides a tool's path: `ZONEWRIGHT_ETCD`, or `ZONEWRIGHT_ETCD_LINUX_ARM64` for another platform. */
 export function envVariableForToolPath(tool: string, platform: Platform = thisPlatform()): string {
   const name = isThisPlatform(platform) ? tool : `${tool}-${platformName(platform)}`;
-  return `ZONEWRIGHT_${name.toUpperCase().replaceAll('-', '_')}`;
+  return `ZONEWRIGHT_${name.toUpperCase().replaceAll(/[-.]/g, '_')}`;
 }
 
 /**

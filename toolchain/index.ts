@@ -11,6 +11,7 @@ import { debianPackages, qemu, debianPackagesForTests } from './debian-packages.
 import { type ToolLocation, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
 import { exampleImages } from './example-images.ts';
+import { etcd34, etcd35, etcd36, kubeadm } from './existing-clusters.ts';
 import { go } from './go.ts';
 import { haproxy } from './haproxy.ts';
 import { helm } from './helm.ts';
@@ -62,6 +63,10 @@ export const TOOLS = {
   etcd,
   etcdctl,
   etcdutl,
+  'etcd-3.4': etcd34,
+  'etcd-3.5': etcd35,
+  'etcd-3.6': etcd36,
+  kubeadm,
   ...kubernetesTools(SANDBOX_KUBERNETES),
   versitygw,
   moto,
@@ -123,6 +128,10 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'chromium',
   'compose-spec',
   'docker-compose',
+  'etcd-3.4',
+  'etcd-3.5',
+  'etcd-3.6',
+  'kubeadm',
   'kubernetes-e2e',
   'kubernetes-e2e-images',
   'metrics-server',

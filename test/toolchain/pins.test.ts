@@ -121,6 +121,7 @@ test('every tool has its own environment variable', () => {
   const variables = Object.keys(TOOLS).map((name) => envVariableForToolPath(name));
   assert.equal(new Set(variables).size, variables.length);
   assert.equal(envVariableForToolPath('kube-apiserver'), 'ZONEWRIGHT_KUBE_APISERVER');
+  assert.equal(envVariableForToolPath('etcd-3.5'), 'ZONEWRIGHT_ETCD_3_5');
   for (const [key, tool] of Object.entries(TOOLS)) assert.equal(tool.name, key);
 });
 
