@@ -227,13 +227,23 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
             'etcdctl snapshot save and upload',
           ],
           [
+            'encrypted read-only backup, as of an attached cluster',
+            'encrypted read-only backup',
+            'etcdctl snapshot save and upload',
+          ],
+          [
             'proof (download and `etcdutl snapshot restore`)',
             'proof',
             'download and etcdutl snapshot restore',
           ],
+          [
+            'proof of the encrypted backup, without an API server',
+            'proof, encrypted',
+            'download and etcdutl snapshot restore',
+          ],
         ],
       },
-      list('', same('peak memory')),
+      list('', same('peak memory', 'peak memory, encrypted')),
     ],
   },
   limits: {

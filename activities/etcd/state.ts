@@ -33,15 +33,20 @@ export async function hashAtRevision(client: Etcd3, revision: string) {
   const options = await fullReadDeadline(client);
   const hashAt = (at: string) =>
     pool.exec('Maintenance', 'HashKV', { revision: at }, options) as Promise<IHashKVResponse>;
-  const answer = await hashAt(revision).catch(async (error: Error) => {
-    if (!error.message.includes('compacted')) throw error;
-    // An older etcd that is idle and fully compacted hashes its current revision only if the request names none.
-    const current = await hashAt('0');
-    if (current.header.revision !== revision) throw error;
-    return current;
-  });
+  // For its compaction revision, an old etcd refuses the request, and a new one returns a hash from before the compaction.
+  // If it is idle, revision 0 means the same revision and has neither problem.
+  const current = (await isCompactedUpTo(client, revision)) ? await hashAt('0') : undefined;
+  const answer = current?.header.revision === revision ? current : await hashAt(revision);
   return { hash: String(answer.hash), compactRevision: answer.compact_revision };
 }
+
+const isCompactedUpTo = (client: Etcd3, revision: string): Promise<boolean> =>
+  client.kv
+    .range({ key: Buffer.from('/'), revision: String(BigInt(revision) - 1n), serializable: true })
+    .then(
+      () => false,
+      (error: Error) => error.message.includes('compacted'),
+    );
 
 /** Counts the keys at a revision. */
 export async function countKeysAtRevision(client: Etcd3, revision: string): Promise<string> {

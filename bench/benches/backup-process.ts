@@ -23,6 +23,8 @@ export interface BackupTask {
   readonly bucket: string;
   readonly zone: string;
   readonly backup: string;
+  /** Makes it the backup of an attached cluster: read-only, encrypted and without a recovery set. */
+  readonly snapshotKeyFile?: string;
 }
 
 export interface BackupCost {
@@ -35,14 +37,16 @@ export interface BackupCost {
   readonly proofSeconds: number;
 }
 
-const { access, store, scratch, apiServer, bucket, zone, backup } = JSON.parse(
+const { access, store, scratch, apiServer, bucket, zone, backup, snapshotKeyFile } = JSON.parse(
   readFileSync(0, 'utf8'),
 ) as BackupTask;
 const { s3 } = createAwsClients(store);
 const readKey = (): Promise<string> => Promise.resolve(apiServer.encryption);
 const mutations = backupMutations(
   access,
-  { s3, scratch, apiServer: { path: apiServer.path, readKey } },
+  snapshotKeyFile
+    ? { s3, scratch, readOnly: true, snapshotKeyFile }
+    : { s3, scratch, apiServer: { path: apiServer.path, readKey } },
   apiServer.access,
 );
 const input = { bucket, zone, folder: backupFolder(zone, backup), backup, lease: { none: backup } };
@@ -52,7 +56,7 @@ let peak = before;
 const timer = setInterval(() => (peak = Math.max(peak, process.memoryUsage.rss())), 20);
 const [began, cpu] = [performance.now(), process.cpuUsage()];
 const record = await inActivity(() => mutations['etcd.snapshot'](input));
-await inActivity(() => recoverySetMutations({ s3 })['backup.collect'](input));
+if (!snapshotKeyFile) await inActivity(() => recoverySetMutations({ s3 })['backup.collect'](input));
 const { user, system } = process.cpuUsage(cpu);
 const seconds = (performance.now() - began) / 1_000;
 clearInterval(timer);

@@ -1,7 +1,7 @@
 import { CreateBucketCommand, GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { createReadStream, rmSync } from 'node:fs';
+import { createReadStream, rmSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Readable } from 'node:stream';
@@ -53,7 +53,7 @@ async function measure({ repeat, say }: BenchOptions): Promise<readonly Measurem
     await putObject(s3, name, JSON.stringify(manifest), undefined, new AbortController());
     for (let n = 0; n < MEGABYTES; n++) await etcd.client.put(`key-${n}`).value(randomBytes(1_000_000));
     for (let round = 1; round <= repeat; round++) {
-      measureBackup(figures, {
+      measureBackups(figures, etcd.folder, {
         access: etcd.access,
         store,
         scratch: etcd.scratch,
@@ -85,7 +85,22 @@ function manifestOfZone(bucket: string): ZoneManifest {
   return { ...manifest, made };
 }
 
-function measureBackup(figures: Measurements, task: BackupTask) {
+function measureBackups(figures: Measurements, folder: string, task: BackupTask): void {
+  const cost = runBackup(task);
+  figures.add('backup', cost.seconds, { unit: 's', baseline: BASELINE });
+  figures.add('CPU time', cost.processorSeconds, { unit: 's' });
+  figures.add('peak memory', cost.mebibytes, { unit: 'MiB', target: 64 });
+  figures.add('size', cost.bytes / 2 ** 20, { unit: 'MiB' });
+  figures.add('proof', cost.proofSeconds, { unit: 's', baseline: RESTORE_BASELINE });
+  const snapshotKeyFile = join(folder, 'snapshot.key');
+  writeFileSync(snapshotKeyFile, randomBytes(32).toString('base64'));
+  const encrypted = runBackup({ ...task, backup: `encrypted-${task.backup}`, snapshotKeyFile });
+  figures.add('encrypted read-only backup', encrypted.seconds, { unit: 's', baseline: BASELINE });
+  figures.add('peak memory, encrypted', encrypted.mebibytes, { unit: 'MiB' });
+  figures.add('proof, encrypted', encrypted.proofSeconds, { unit: 's', baseline: RESTORE_BASELINE });
+}
+
+function runBackup(task: BackupTask): BackupCost {
   const program = join(import.meta.dirname, 'backup-process.ts');
   // The same Node flags as the systemd unit of a zone's Temporal worker.
   const answer = execFileSync(process.execPath, ['--max-semi-space-size=4', program], {
@@ -93,12 +108,7 @@ function measureBackup(figures: Measurements, task: BackupTask) {
     stdio: ['pipe', 'pipe', 'inherit'],
     encoding: 'utf8',
   });
-  const cost = JSON.parse(answer) as BackupCost;
-  figures.add('backup', cost.seconds, { unit: 's', baseline: BASELINE });
-  figures.add('CPU time', cost.processorSeconds, { unit: 's' });
-  figures.add('peak memory', cost.mebibytes, { unit: 'MiB', target: 64 });
-  figures.add('size', cost.bytes / 2 ** 20, { unit: 'MiB' });
-  figures.add('proof', cost.proofSeconds, { unit: 's', baseline: RESTORE_BASELINE });
+  return JSON.parse(answer) as BackupCost;
 }
 
 async function measureEtcdctl(

@@ -46,6 +46,7 @@ import type { ValidatedFile } from '../validate/validate.ts';
 import type { ZoneKeys } from '../zones/keys.ts';
 import type { AutoReplaceState } from '../../planning/zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
+import type { DownloadedBackup } from '../etcd/download.ts';
 
 export interface Documents {
   /** Any command that fails before it has a result. */
@@ -196,6 +197,8 @@ export interface Documents {
   };
   /** `etcd import`: the imported backup, and the documents that were put back. */
   'imported-backup/1': ImportedBackup;
+  /** `etcd download`: the backup, and the file that has its plain snapshot. */
+  'downloaded-backup/1': DownloadedBackup;
   /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */
   'pinned-backup/1': { readonly zone: string; readonly backup: string; readonly pinned: boolean };
 

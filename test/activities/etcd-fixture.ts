@@ -9,7 +9,7 @@ import type { Etcd3 } from 'etcd3';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { connectEtcd, type EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchEtcdSettings } from '../../activities/etcd/scratch.ts';
-import { obtainToolByName } from '../../toolchain/index.ts';
+import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';
 
 export interface TestEtcd {
@@ -22,7 +22,11 @@ export interface TestEtcd {
 }
 
 /** @param flags additional etcd flags */
-export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> {
+export const startEtcd = (...flags: readonly string[]): Promise<TestEtcd> =>
+  startEtcdRelease('etcd', ...flags);
+
+/** Like `startEtcd`, with any release in the toolchain. The scratch etcd is always the current one. */
+export async function startEtcdRelease(tool: ToolName, ...flags: readonly string[]): Promise<TestEtcd> {
   const folder = mkdtempSync(join(tmpdir(), 'zw-etcd-'));
   const files = await writeCertificates(folder);
   const [url, peer] = [
@@ -30,7 +34,7 @@ export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> 
     `http://127.0.0.1:${await findFreeLocalPort()}`,
   ];
   const child = spawn(
-    await obtainToolByName('etcd'),
+    await obtainToolByName(tool),
     [
       '--name=director-0',
       `--data-dir=${join(folder, 'data')}`,

@@ -8,6 +8,7 @@ import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { redactUrls } from '../../../domain/text/url-credentials.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
+import { addDownloadCommand } from './download.ts';
 import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
@@ -43,6 +44,7 @@ export function addEtcdCommands(program: CliCommand): void {
       .example('etcd backup zone03 --cron "30 2 * * *" --time-zone Europe/Berlin', 'Back up every night'),
   );
   addBackupCommands(etcd);
+  addDownloadCommand(etcd);
   addDrillCommand(etcd);
   addEtcdUpkeepCommands(etcd);
   addImportCommand(etcd);
