@@ -1,16 +1,21 @@
-/** Lets an S3 client work with stores that lack versioning or the `x-amz-checksum-*` headers. AWS triggers neither fallback. */
+/** Lets an S3 client work with stores that lack versioning or the `x-amz-checksum-*` headers. AWS triggers no fallback. */
 import { hash } from 'node:crypto';
 import {
   ListObjectsV2Command,
   S3ServiceException,
   type ListObjectVersionsCommandInput,
   type S3Client,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  type GetObjectCommandInput,
 } from '@aws-sdk/client-s3';
 import type { HttpRequest } from '@smithy/types';
 
 export function withS3Fallbacks(s3: S3Client): S3Client {
   addChecksumFallback(s3);
   addVersionListFallback(s3);
+  addVersionIdFallback(s3);
   return s3;
 }
 
@@ -78,5 +83,30 @@ function addVersionListFallback(s3: S3Client): void {
         }
       },
     { name: 'versionListFallback', step: 'initialize' },
+  );
+}
+
+/** For a store that reports version ids, but rejects requests that name one. It has only the current version. */
+function addVersionIdFallback(s3: S3Client): void {
+  s3.middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        try {
+          return await next(args);
+        } catch (error) {
+          const { VersionId, ...object } = args.input as GetObjectCommandInput;
+          if (VersionId === undefined || !isNotImplemented(error)) throw error;
+          const current = await s3.send(new HeadObjectCommand(object));
+          const isCurrent = current.VersionId === VersionId;
+          const reply = (output: typeof current) => ({ response: undefined, output });
+          if (commandName === 'DeleteObjectCommand')
+            return reply(isCurrent ? await s3.send(new DeleteObjectCommand(object)) : { $metadata: {} });
+          if (isCurrent && commandName === 'HeadObjectCommand') return reply(current);
+          if (isCurrent && commandName === 'GetObjectCommand')
+            return reply(await s3.send(new GetObjectCommand(object)));
+          throw error;
+        }
+      },
+    { name: 'versionIdFallback', step: 'initialize' },
   );
 }

@@ -35,8 +35,7 @@ export async function assertStoreUsable(s3: S3Client, bucket: string): Promise<v
   };
   try {
     await checkConditionalWrites(s3, probe, versions);
-    const { Body } = await s3.send(new GetObjectCommand({ ...probe, VersionId: [...versions].at(-1) }));
-    await Body?.transformToString();
+    await checkLatestVersionStays(s3, probe, versions);
     await s3.send(new ListObjectVersionsCommand(listing));
     await s3.send(new ListMultipartUploadsCommand(listing));
     await remove();
@@ -78,4 +77,25 @@ async function checkConditionalWrites(
   for (const condition of [{ IfNoneMatch: '*' }, { IfMatch: first }])
     if ((await put(condition)) !== undefined)
       throw refusal(probe, `it ignores conditional writes; ${NEEDED}`);
+}
+
+/** Each write of a lock deletes its previous version. A store that ignores the version id would delete the lock. */
+async function checkLatestVersionStays(
+  s3: S3Client,
+  probe: Probe,
+  versions: Set<string | undefined>,
+): Promise<void> {
+  const [first, latest = first] = versions;
+  if (first !== latest) {
+    await s3.send(new DeleteObjectCommand({ ...probe, VersionId: first }));
+    versions.delete(first);
+  }
+  const { Body } = await s3
+    .send(new GetObjectCommand({ ...probe, VersionId: latest }))
+    .catch((error: Error) => {
+      throw error.name === 'NoSuchKey'
+        ? refusal(probe, 'it does not keep the latest version of an object')
+        : error;
+    });
+  await Body?.transformToString();
 }

@@ -6,7 +6,7 @@ const NOT_IMPLEMENTED =
   '<Error><Code>NotImplemented</Code><Message>A header you provided implies functionality that is not implemented</Message></Error>';
 
 /** `rejects` matches the header names, query parameters and XML that get status 501; `ignores` matches headers to drop. */
-export function limitedStore(connection, { rejects = /^\0/, ignores = /^\0/ }) {
+export function limitedStore(connection, { rejects = /^\0/, ignores = /^\0/, inventsVersions = false }) {
   const { s3 } = createAwsClients(connection);
   s3.middlewareStack.add(
     (next) => (args) => {
@@ -21,7 +21,14 @@ export function limitedStore(connection, { rejects = /^\0/, ignores = /^\0/ }) {
   handler.handle = async (request, options) => {
     const { headers, query, body } = request;
     const used = [...Object.keys(headers), ...Object.keys(query), typeof body === 'string' ? body : ''];
-    if (!used.some((one) => rejects.test(one))) return send(request, options);
+    if (!used.some((one) => rejects.test(one))) {
+      const { response } = await send(request, options);
+      const isCompletion = request.method === 'POST' && 'uploadId' in query;
+      const etag = response.headers.etag ?? '';
+      if (inventsVersions)
+        response.headers['x-amz-version-id'] = isCompletion || etag.includes('-') ? 'multipart' : etag;
+      return { response };
+    }
     return {
       response: { statusCode: 501, headers: {}, body: Readable.from([Buffer.from(NOT_IMPLEMENTED)]) },
     };

@@ -19,6 +19,8 @@ import {
   GetObjectCommand,
   ListObjectsV2Command,
   PutObjectCommand,
+  ListObjectVersionsCommand,
+  PutBucketVersioningCommand,
 } from '@aws-sdk/client-s3';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { removeBackup } from '../../activities/etcd/backup-handlers.ts';
@@ -169,6 +171,7 @@ test('a full disk is an error and no verdict', async () => {
 
 for (const [what, limits] of Object.entries({
   'rejects checksums, versions and tags': { rejects: /checksum|^version|tagging/i },
+  'reports version ids, but rejects them': { rejects: /^version/, inventsVersions: true },
   'ignores checksums': { ignores: /checksum/i },
 }))
   test(`takes, proves and deletes a backup in a store that ${what}`, async () => {
@@ -185,6 +188,15 @@ test('keeps a snapshot whose version id the store does not list', async () => {
   const input = inputOf('unlisted');
   const record = { ...(await run('etcd.snapshot', input)), versionId: 'only-in-the-upload' };
   assert.equal((await run('backup.settle', { ...input, record })).deleted, 0);
+});
+
+test('accepts a store with versioning, and leaves no version in it', async () => {
+  const Bucket = 'versioned';
+  await s3.send(new CreateBucketCommand({ Bucket }));
+  await s3.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }));
+  await assertStoreUsable(s3, Bucket);
+  const { Versions = [], DeleteMarkers = [] } = await s3.send(new ListObjectVersionsCommand({ Bucket }));
+  assert.deepEqual([...Versions, ...DeleteMarkers], []);
 });
 
 test('refuses a store that rejects or ignores a condition, and leaves nothing in it', async () => {
