@@ -5,6 +5,7 @@ import { bake } from './benches/bake.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
 import { limits } from './benches/limits.ts';
 import { largeLoad, load } from './benches/load.ts';
+import { openSnapshot } from './benches/open-snapshot.ts';
 import { operations } from './benches/operations.ts';
 import { start } from './benches/start.ts';
 import { waves } from './benches/waves.ts';
@@ -19,6 +20,7 @@ export const BENCHES: readonly Bench[] = [
   waves,
   badRelease,
   backup,
+  openSnapshot,
   limits,
   load,
   largeLoad,

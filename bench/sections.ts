@@ -246,6 +246,24 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       list('', same('peak memory', 'peak memory, encrypted')),
     ],
   },
+  'open-snapshot': {
+    method:
+      "Runs `etcd open` on a snapshot with 10,000 ConfigMaps of 40 kB. Times count from the start of the CLI. The baseline starts the same API server on the same data, and leaves out the start of etcd and kubectl. Peak memory is the CLI's while it checks every object, without etcd and the API server.",
+    tables: [
+      list(
+        '',
+        same(
+          'answer of kubectl',
+          'etcdutl snapshot restore and API server start',
+          'ratio to the baseline',
+          'counts by namespace and kind',
+          'check of every object',
+          'peak memory',
+          'peak memory with an empty cluster',
+        ),
+      ),
+    ],
+  },
   limits: {
     method:
       'Three limits of scale. 32 simulated borders in 16 zones keep 10 polls each open through one zone proxy, which reaches Temporal through an HAProxy that allows 128 streams on a connection. A projector routes 20,000 instances of 200 services on 500 nodes, timed until their DNS records are in etcd. `op list --since 1h` finds one recent record among older ones on a local S3 server.',

@@ -89,7 +89,7 @@ export async function prepareApiServer(
 /** Succeeds as soon as built-in resources are served. */
 export const CORE_API_SERVED = '/api/v1/namespaces?limit=1';
 /** Succeeds once custom resources are served too. The informers never sync if a single Secret cannot be decrypted. */
-const ALL_APIS_SERVED = '/readyz?exclude=informer-sync';
+export const ALL_APIS_SERVED = '/readyz?exclude=informer-sync';
 
 const START_TIMEOUT_MS = 5 * MINUTE;
 
@@ -102,6 +102,10 @@ interface Launch extends PreparedApiServer {
   readonly etcd: Etcd3;
   /** The path that must return 200 before the API server is used. */
   readonly waitFor: string;
+  readonly startTimeoutMs?: number;
+  readonly etcdPrefix?: string;
+  /** Default: the heartbeat of the current activity. */
+  readonly onProgress?: (text: string) => void;
 }
 
 /** Starts an API server on a running scratch etcd, calls `use`, and stops it. The API server writes to that etcd. */
@@ -110,7 +114,7 @@ export async function withScratchApiServer<T>(
   signal: AbortSignal,
   use: (kubernetes: KubernetesAccess) => Promise<T>,
 ): Promise<T> {
-  reportProgress('starting an API server on the restored data');
+  (launch.onProgress ?? reportProgress)('starting an API server on the restored data');
   await clearAlarms(launch.etcd);
   const files = await writeFiles(launch);
   const port = await findFreePort();
@@ -123,7 +127,7 @@ export async function withScratchApiServer<T>(
   const server = new Program(launch.path, flagsOf(launch, files, port), { GOMEMLIMIT: GO_MEMORY_LIMIT });
   try {
     await server.register(launch.workDir, 'kube-apiserver');
-    await waitUntilServing(server, kubernetes, launch.waitFor, signal);
+    await waitUntilServing(server, kubernetes, launch, signal);
     return await use(kubernetes);
   } catch (error) {
     server.throwIfInterrupted();
@@ -141,7 +145,11 @@ async function clearAlarms(etcd: Etcd3): Promise<void> {
     await etcd.maintenance.alarm({ action: 'Deactivate', alarm, memberID });
 }
 
-const flagsOf = ({ workDir, serviceCidr }: Launch, files: ApiServerFiles, port: number): string[] => [
+const flagsOf = (
+  { workDir, serviceCidr, etcdPrefix = '/registry' }: Launch,
+  files: ApiServerFiles,
+  port: number,
+): string[] => [
   '--bind-address=127.0.0.1',
   '--advertise-address=127.0.0.1',
   `--secure-port=${port}`,
@@ -157,6 +165,7 @@ const flagsOf = ({ workDir, serviceCidr }: Launch, files: ApiServerFiles, port: 
   `--service-account-signing-key-file=${files.key}`,
   `--service-cluster-ip-range=${serviceCidr}`,
   `--etcd-servers=unix://${scratchEtcdSocket(workDir)}`,
+  `--etcd-prefix=${etcdPrefix}`,
   '--etcd-compaction-interval=0',
   `--egress-selector-config-file=${files.egress}`,
   '--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook,ValidatingAdmissionPolicy',
@@ -232,10 +241,10 @@ async function findFreePort(): Promise<number> {
 async function waitUntilServing(
   server: Program,
   kubernetes: KubernetesAccess,
-  path: string,
+  { waitFor: path, startTimeoutMs = START_TIMEOUT_MS }: Launch,
   signal: AbortSignal,
 ): Promise<void> {
-  const deadline = Date.now() + START_TIMEOUT_MS;
+  const deadline = Date.now() + startTimeoutMs;
   let problem = '';
   while (Date.now() < deadline) {
     if (server.hasEnded) {
@@ -256,6 +265,6 @@ async function waitUntilServing(
   }
   throw new ZonewrightError(
     'GateFailed',
-    `Cannot start an API server on the backup: it is not ready after ${START_TIMEOUT_MS / 1000} s: ${problem.slice(0, 500)}`,
+    `Cannot start an API server on the backup: it is not ready after ${startTimeoutMs / 1000} s: ${problem.slice(0, 500)}`,
   );
 }

@@ -1,6 +1,17 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import {
+  lstat,
+  mkdir,
+  mkdtemp,
+  open,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
@@ -9,16 +20,19 @@ import { connectEtcdSocket, fullReadTimeoutMs } from './state.ts';
 
 /** Working directory and binaries for the temporary etcd that a backup is restored into, in order to verify it. */
 export interface ScratchEtcdSettings {
-  /** The working directory. Its path must be short, because Unix socket paths are limited to 107 characters. */
   readonly folder: string;
   readonly etcd: string;
   readonly etcdutl: string;
+  /** Set for a member's `db` file, which does not end in a checksum. Its structure is checked instead. */
+  readonly withoutChecksum?: boolean;
 }
 
 /** etcd or etcdutl rejected a snapshot. This marks the backup as invalid; it does not fail the activity. */
 export class SnapshotRejected extends Error {}
 
 const PREFIX = 'proof-';
+/** A socket's path is limited to 107 bytes, and etcd reads it as a URL in a comma-separated list. */
+const FIT_FOR_SOCKETS = /^\/[\w./-]{0,90}$/;
 const EXIT_WAIT_MS = 15_000;
 
 /**
@@ -26,24 +40,36 @@ const EXIT_WAIT_MS = 15_000;
  * First deletes any directories left behind by killed processes.
  */
 export async function withScratchFolder<T>(
-  { folder }: Pick<ScratchEtcdSettings, 'folder'>,
+  { folder, prefix = PREFIX }: { readonly folder: string; readonly prefix?: string },
   body: (workDir: string) => Promise<T>,
 ): Promise<T> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  await removeAbandoned(folder);
-  const workDir = await mkdtemp(join(folder, `${PREFIX}${process.pid}-${await processStartTime('self')}-`));
+  await removeAbandoned(folder, prefix);
+  const workDir = await mkdtemp(join(folder, `${prefix}${process.pid}-${await processStartTime('self')}-`));
   try {
-    return await body(workDir);
+    return await (FIT_FOR_SOCKETS.test(workDir) ? body(workDir) : withShortPath(workDir, body));
   } finally {
     await rm(workDir, { recursive: true, force: true });
   }
 }
 
+/** Calls `body` with a short path to the same directory, which this user's other processes can use too. */
+async function withShortPath<T>(folder: string, body: (path: string) => Promise<T>): Promise<T> {
+  const handle = await open(folder);
+  try {
+    return await body(`/proc/${process.pid}/fd/${handle.fd}`);
+  } finally {
+    await handle.close();
+  }
+}
+
 /** Deletes the scratch directories of dead processes. A directory's name has its process's id and start time. */
-async function removeAbandoned(folder: string): Promise<void> {
+async function removeAbandoned(folder: string, prefix: string): Promise<void> {
   for (const name of await readdir(folder)) {
-    const [pid, startTime] = name.startsWith(PREFIX) ? name.slice(PREFIX.length).split('-') : [];
+    const [pid, startTime] = name.startsWith(prefix) ? name.slice(prefix.length).split('-') : [];
     if (pid === undefined || startTime === undefined || (await processStartTime(pid)) === startTime) continue;
+    // Other users may share the folder.
+    if ((await lstat(join(folder, name)).catch(() => undefined))?.uid !== process.getuid?.()) continue;
     await killAbandoned(join(folder, name));
     await rm(join(folder, name), { recursive: true, force: true });
   }
@@ -96,7 +122,7 @@ export async function withRestoredEtcd<T>(
   const peer = `unix://${workDir}/peer.sock`;
   const member = ['--name=proof', `--data-dir=${workDir}/data`, `--initial-cluster=proof=${peer}`];
   const advertised = `--initial-advertise-peer-urls=${peer}`;
-  await restore(tools.etcdutl, ['snapshot', 'restore', snapshot, ...member, advertised], signal);
+  await restore(tools, snapshot, [...member, advertised], signal);
   const socket = scratchEtcdSocket(workDir);
   const etcd = new Program(tools.etcd, [
     ...member,
@@ -128,7 +154,19 @@ export async function withRestoredEtcd<T>(
   }
 }
 
-async function restore(etcdutl: string, args: readonly string[], signal: AbortSignal): Promise<void> {
+async function restore(
+  { etcdutl, withoutChecksum }: ScratchEtcdSettings,
+  snapshot: string,
+  flags: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (withoutChecksum) await runEtcdutl(etcdutl, ['snapshot', 'status', snapshot], signal);
+  const skip = withoutChecksum ? ['--skip-hash-check'] : [];
+  await runEtcdutl(etcdutl, ['snapshot', 'restore', snapshot, ...flags, ...skip], signal);
+}
+
+async function runEtcdutl(etcdutl: string, args: readonly string[], signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
   const program = new Program(etcdutl, args);
   const stop = () => void program.kill();
   signal.addEventListener('abort', stop);
@@ -176,6 +214,11 @@ async function connectWhenReady(
     } catch (error) {
       problem = (error as Error).message;
       client.close();
+      if (problem.includes('user name is empty'))
+        throw new ZonewrightError(
+          'GateFailed',
+          "Cannot read the snapshot: etcd's own user authentication (etcdctl auth enable) is not supported",
+        );
       await sleep(100, undefined, { signal });
     }
   }
@@ -199,9 +242,13 @@ export class Program {
   constructor(path: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
     this.#path = path;
     const command = ['--pdeathsig', 'KILL', path, ...args];
+    // A control-plane node may export the settings of its real etcd, such as ETCD_WAL_DIR.
+    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'));
     this.#child = spawn('setpriv', command, {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, ...env },
+      env: { ...Object.fromEntries(inherited), ...env },
+      // Ctrl-C in a terminal is for this process, or for the user's command, to handle.
+      detached: true,
     });
     const keep = (text: Buffer) => (this.#output = (this.#output + text.toString()).slice(-4_000));
     this.#child.stdout?.on('data', keep);

@@ -10,7 +10,9 @@ const args = process.argv.slice(2);
 const isServer = SERVER_COMMANDS.includes(args.find((arg) => !arg.startsWith('-')) ?? '');
 handleClosedPipes();
 const program = buildProgram();
-const run = () => runCommand(program, args, createOutput({ json: args.includes('--json') }));
+// What follows `--` belongs to another program.
+const ownArgs = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+const run = () => runCommand(program, args, createOutput({ json: ownArgs.includes('--json') }));
 process.exitCode =
   isTracingEnabled() && !isServer
     ? await (await import('./traced.ts')).runCommandWithTracing(program, args, run)

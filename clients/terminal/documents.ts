@@ -9,6 +9,7 @@ import type { WorkerVersion } from '../../connections/deployments.ts';
 import type { UserAccessCertificates } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
+import type { SnapshotSummary, UnreadableObjects } from '../../domain/etcd/opened-snapshot.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { StepView } from '../../domain/explain.ts';
 import type { AuditEvent } from '../../domain/logs/audit-events.ts';
@@ -125,7 +126,7 @@ export interface Documents {
   'watch/1': AutoReplaceState;
   /** `zone tunnel`: printed when the tunnel is open. The tunnel closes when the command exits. */
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
-  /** `zone ssh` and `zone tunnel` with a command: that command's exit code and output. */
+  /** `zone ssh`, `zone tunnel` and `etcd open` with a command: that command's exit code and output. */
   'ran/1': { readonly exitCode: number; readonly stdout: string; readonly stderr: string };
   /** `zone cp`: what was copied. `direction` is `upload` for a copy to the machine. */
   'copied/1': {
@@ -194,6 +195,15 @@ export interface Documents {
     readonly zone: string;
     readonly bucket: string;
     readonly copies: readonly ListedCopy[];
+  };
+  /** `etcd open`: what a snapshot holds, and what could not be read. */
+  'snapshot/1': SnapshotSummary & { readonly unreadable: readonly UnreadableObjects[] };
+  /** `etcd open --export`: the manifests, what was left out or changed, and what could not be read. */
+  'exported-namespace/1': {
+    readonly namespace: string;
+    readonly yaml: string;
+    readonly notes: readonly string[];
+    readonly unreadable: readonly UnreadableObjects[];
   };
   /** `etcd import`: the imported backup, and the documents that were put back. */
   'imported-backup/1': ImportedBackup;

@@ -33,9 +33,11 @@ export function createOutput(options: { readonly json?: boolean }): Output {
   };
 }
 
-/** Serializes a `--json` document. Control characters are escaped, except in another program's output (`ran/1`). */
+/** Serializes a `--json` document. Control characters are escaped, except in another program's output and in manifests. */
 const jsonOf = (document: Document): string =>
-  document.format === 'ran/1' ? JSON.stringify(document, null, 2) : printableJson(document, 2);
+  ['ran/1', 'exported-namespace/1'].includes(document.format)
+    ? JSON.stringify(document, null, 2)
+    : printableJson(document, 2);
 
 const currentOutput = new AsyncLocalStorage<Output>();
 

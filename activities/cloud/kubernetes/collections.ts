@@ -87,7 +87,7 @@ const builtInTypesOf = ({ items }: Discovery): ResourceType[] =>
     )
     .filter((type) => !isCustomResource(type));
 
-function collectionPath({ apiVersion, plural, namespaced }: ResourceType, namespace?: string): string {
+export function collectionPath({ apiVersion, plural, namespaced }: ResourceType, namespace?: string): string {
   const scope = namespaced && namespace !== undefined ? `/namespaces/${encodeURIComponent(namespace)}` : '';
   return `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}${scope}/${plural}`;
 }

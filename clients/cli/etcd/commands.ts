@@ -9,6 +9,7 @@ import { redactUrls } from '../../../domain/text/url-credentials.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 import { addDownloadCommand } from './download.ts';
+import { addOpenCommand } from './open.ts';
 import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
@@ -46,6 +47,7 @@ export function addEtcdCommands(program: CliCommand): void {
   addBackupCommands(etcd);
   addDownloadCommand(etcd);
   addDrillCommand(etcd);
+  addOpenCommand(etcd);
   addEtcdUpkeepCommands(etcd);
   addImportCommand(etcd);
   setStartOperationAction(
