@@ -28,6 +28,8 @@ import {
   ToolUnavailableError,
 } from '../toolchain/index.ts';
 import { executablesOnPath } from '../toolchain/on-path.ts';
+import { readSnapshotKeys } from '../connections/backups/snapshot-keys.ts';
+import type { LocalSnapshot } from './fetch-snapshot.ts';
 
 /** etcd allocates its write-ahead log in files of 64 MB. */
 const WAL_BYTES = 128 * 1024 * 1024;
@@ -40,14 +42,15 @@ export const withOpenedSnapshot: WithOpenedSnapshot = async (request, run, use) 
   try {
     const isLocal = request.zone === undefined && !request.snapshot.startsWith('s3://');
     if (isLocal) await requireFile(request.snapshot);
+    const keys = request.keyFile === undefined ? [] : await readSnapshotKeys(request.keyFile);
     const given = await readGivenConfiguration(request, run);
     return await withScratchFolder(
       { folder: resolve(tmpdir()), prefix: 'zonewright-open-' },
       async (workDir) => {
-        const source: { path: string; encryptionConfiguration?: string | undefined } = isLocal
+        const source: LocalSnapshot = isLocal
           ? { path: resolve(request.snapshot) }
           : await (await import('./fetch-snapshot.ts')).fetchSnapshot(request, workDir, run);
-        const file = await prepareSnapshotFile(source.path, workDir, run.signal);
+        const file = await prepareSnapshotFile(source.path, workDir, run.signal, keys);
         const encryptionConfiguration = given ?? source.encryptionConfiguration;
         return restore({ request, file, workDir, encryptionConfiguration }, run, use);
       },

@@ -7,7 +7,9 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createInflateRaw, createZstdDecompress } from 'node:zlib';
-import { SnapshotRejected } from '../etcd/scratch.ts';
+import { SnapshotRejected, requireDiskSpace } from '../etcd/scratch.ts';
+import { decryptIfEncrypted, NoMatchingKey } from '../../connections/backups/age.ts';
+import type { SnapshotKey } from '../../connections/backups/snapshot-keys.ts';
 
 export interface SnapshotFile {
   readonly path: string;
@@ -15,7 +17,7 @@ export interface SnapshotFile {
   readonly hasChecksum: boolean;
 }
 
-type Unpack = (from: string, to: string, signal: AbortSignal) => Promise<void>;
+type Unpack = (from: string, to: string, signal: AbortSignal, keys?: readonly SnapshotKey[]) => Promise<void>;
 
 const CHUNKS = { chunkSize: 256 * 1024 };
 const read = (path: string, range = {}) =>
@@ -38,6 +40,7 @@ const FORMATS: readonly { name: string; magic: string; at?: number; unpack: Unpa
   { name: 'bzip2', magic: '425a68', unpack: withProgram('bzip2') },
   { name: 'zip', magic: '504b0304', unpack: unzip },
   { name: 'tar', magic: '7573746172', at: 257, unpack: untar },
+  { name: 'age', magic: Buffer.from('age-encryption.org/').toString('hex'), unpack: decrypt },
 ];
 const MAX_LAYERS = 3;
 
@@ -46,6 +49,7 @@ export async function prepareSnapshotFile(
   source: string,
   workDir: string,
   signal: AbortSignal,
+  keys: readonly SnapshotKey[] = [],
 ): Promise<SnapshotFile> {
   let path = source;
   for (let layer = 0; layer < MAX_LAYERS; layer++) {
@@ -53,8 +57,14 @@ export async function prepareSnapshotFile(
     const format = FORMATS.find(({ magic, at = 0 }) => head.toString('hex', at).startsWith(magic));
     if (format === undefined) break;
     const unpacked = join(workDir, `unpacked-${layer}`);
-    await format.unpack(path, unpacked, signal).catch((cause: NodeJS.ErrnoException) => {
+    await format.unpack(path, unpacked, signal, keys).catch((cause: NodeJS.ErrnoException) => {
       if (signal.aborted || cause.syscall === 'write') throw cause;
+      if (cause instanceof NoMatchingKey)
+        throw new SnapshotRejected(
+          keys.length === 0
+            ? 'it is encrypted; specify --key-file'
+            : 'it is encrypted with a key that is not in the key file',
+        );
       throw new SnapshotRejected(`it cannot be unpacked as ${format.name}: ${cause.message}`, { cause });
     });
     if (dirname(path) === workDir) await rm(path);
@@ -62,6 +72,7 @@ export async function prepareSnapshotFile(
   }
   const file = await inspect(path);
   if (file.hasChecksum || dirname(path) === workDir) return file;
+  await requireDiskSpace(workDir, 2 * file.bytes);
   // A running member locks its file, and etcdutl would wait for that lock.
   await copy(path, join(workDir, 'member.db'), signal);
   return inspect(join(workDir, 'member.db'));
@@ -100,6 +111,15 @@ async function inspect(path: string): Promise<SnapshotFile> {
       `it is truncated or damaged: ${rest} bytes follow its last page, expected a checksum of ${CHECKSUM_BYTES}`,
     );
   return { path, bytes, hasChecksum: rest !== 0 };
+}
+
+function decrypt(
+  from: string,
+  to: string,
+  signal: AbortSignal,
+  keys: readonly SnapshotKey[] = [],
+): Promise<void> {
+  return pipeline(decryptIfEncrypted(read(from), keys), write(to), { signal });
 }
 
 function withProgram(program: string): Unpack {

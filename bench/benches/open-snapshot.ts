@@ -29,7 +29,7 @@ export const openSnapshot: Bench = {
 async function measure({ repeat, say }: BenchOptions): Promise<readonly Measurement[]> {
   const figures = new Measurements();
   const tools = await obtainAllTools(['kubectl', 'kube-apiserver']);
-  const etcd = await startEtcd('--snapshot-count=500', '--snapshot-catchup-entries=100', '--unsafe-no-fsync');
+  const etcd = await startEtcd('--snapshot-count=500', '--snapshot-catchup-entries=100');
   try {
     const { small, large } = await makeSnapshots(etcd);
     for (let round = 1; round <= repeat; round++) {

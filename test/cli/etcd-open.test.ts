@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync, statfsSync, truncateSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -268,6 +268,18 @@ test('bad input is refused with its reason', async () => {
     assert.match(stderr, expected);
     assert.doesNotMatch(stderr, /hunter2/);
     assert.deepEqual([code, stdout], [2, '']);
+  }
+});
+
+test('a snapshot that does not fit on the disk is refused before it is copied', async () => {
+  const { blocks, bsize } = statfsSync(env.TMPDIR);
+  const pages = Math.ceil((blocks * bsize) / 2 ** 16);
+  for (const checksum of [32, 0]) {
+    // A sparse file.
+    truncateSync(file('huge', bytes), pages * 2 ** 16 + checksum);
+    const { code, stderr } = await open(path('huge'));
+    assert.match(stderr, /is too full\n.*TMPDIR/);
+    assert.equal(code, 3);
   }
 });
 
