@@ -75,6 +75,8 @@ import { uploadSealed } from '../../planning/secrets/resource-secrets.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { readBundle } from '../../activities/service/manifests/bundles.ts';
 import { sharedDocuments } from '../../domain/backups/import-documents.ts';
+import { useStore } from './snapshot-fixture.ts';
+import { createTestUser, zonewright } from '../cli/cli.ts';
 
 const [bucket, zone] = ['recovery-sets', 'zone03'];
 const { signal } = new AbortController();
@@ -305,6 +307,17 @@ after(async () => {
 });
 
 suite('the recovery set', () => {
+  test('lets etcd open read Secrets without an encryption configuration', async (t) => {
+    const { env } = createTestUser(t);
+    useStore(env, cloud.aws, bucket);
+    const { code, stdout, stderr } = await zonewright(
+      ['etcd', 'open', 'good', '--zone', zone, '--export', 'default'],
+      { env },
+    );
+    assert.equal(code, 0, stderr);
+    assert.ok(stdout.includes(btoa(PASSWORD)));
+  });
+
   test("holds the zone's documents and the secrets in use, and nothing of other zones", async () => {
     const set = await setOf('good');
     assert.deepEqual(

@@ -33,7 +33,7 @@ for (const [format, pack, program = 'sh'] of [
   ['zip', () => sh('python3 -m zipfile -c a.zip a.db server.crt && cat a.zip'), 'python3'],
   ['tar', () => sh('tar c a.db')],
   ['tar.gz', () => sh('tar cz server.crt a.db server.key')],
-]) {
+] as const) {
   const skip = executablesOnPath(program).length === 0 && `${program} is not installed`;
   test(`a ${format} snapshot is read, unless it is truncated`, { skip }, async () => {
     const packed = pack();

@@ -10,13 +10,13 @@ import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
 import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
 import { backupFolder } from '../../domain/etcd/backup.ts';
 import { renderEncryptionConfiguration } from '../../domain/pki/secrets-encryption.ts';
-import { obtainToolByName } from '../../toolchain/index.ts';
 import { startApiServer } from '../activities/api-server-fixture.ts';
-import { startEtcdBinary } from '../activities/etcd-fixture.ts';
+import { startEtcdRelease } from '../activities/etcd-fixture.ts';
 import { inActivity } from '../activities/run-handler.ts';
-import { saveSnapshot } from '../activities/snapshot-fixture.ts';
+import { saveSnapshot, useStore } from '../activities/snapshot-fixture.ts';
 import { REGION, startS3 } from '../sandbox/aws-proxy-fixture.ts';
-import { createTestUser, useTemporal, zonewright } from './cli.ts';
+import { createTestUser, zonewright } from './cli.ts';
+import { skipWithout } from '../optional-tools.ts';
 
 const ALL_READABLE = /^(\d\d+) of \1 objects are readable$/m;
 const newKey = () => randomBytes(32).toString('base64');
@@ -26,7 +26,7 @@ async function cluster(
   t,
   { tool = 'etcd', encryption = renderEncryptionConfiguration([], 'plain'), flags = [] } = {},
 ) {
-  const etcd = await startEtcdBinary(await obtainToolByName(tool));
+  const etcd = await startEtcdRelease(tool);
   t.after(() => etcd.stop());
   await (await startApiServer(etcd, encryption, { flags })).stop();
   return etcd;
@@ -40,6 +40,8 @@ async function expectOpen(args, exitCode, expected, env = {}) {
 
 for (const tool of ['etcd-3.4', 'etcd-3.5', 'etcd-3.6'])
   test(`a snapshot and a db file of ${tool} are readable`, async (t) => {
+    const missing = await skipWithout(tool);
+    if (missing) return t.skip(missing);
     const etcd = await cluster(t, { tool });
     await expectOpen([await saveSnapshot(etcd, 'old.db')], 0, ALL_READABLE);
     await expectOpen([join(etcd.folder, 'data/member/snap/db')], 0, ALL_READABLE);
@@ -67,7 +69,7 @@ test('a cluster with its own prefix that encrypts everything needs the right key
 });
 
 test("a snapshot with etcd's user authentication is refused", async (t) => {
-  const etcd = await startEtcdBinary(await obtainToolByName('etcd'), '--backend-batch-limit=1');
+  const etcd = await startEtcdRelease('etcd', '--backend-batch-limit=1');
   t.after(() => etcd.stop());
   await etcd.client.role('root').create();
   await (await etcd.client.user('root').create('password')).addRole('root');
@@ -101,8 +103,7 @@ test('an encrypted backup opens by its URL without a context, and by its name wi
   await expectOpen(at('missing'), 2, /Cannot download "s3:\/\/none\/missing"/, env);
   await expectOpen(at(''), 2, /expected s3:\/\/BUCKET\/KEY/, env);
 
-  useTemporal(env, new URL(server.url).host);
-  env['AWS_ENDPOINT_URL'] = server.url;
+  useStore(env, { region: REGION, endpoint: server.url }, input.bucket);
   await expectOpen(['first', '--zone', 'zone03', '--key-file', right], 0, ALL_READABLE, env);
   await expectOpen(['first', '--zone', 'zone03', '--key-file', wrong], 2, /does not have that key/, env);
 });

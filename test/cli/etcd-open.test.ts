@@ -288,7 +288,7 @@ test('Ctrl-C during the start cleans up, also after a run that was killed', asyn
     const child = start(snapshot);
     await once(child.stdout, 'data');
     await sleep(300);
-    process.kill(-child.pid, signal);
+    process.kill(-Number(child.pid), signal);
     assert.equal((await once(child, 'exit'))[0], signal === 'SIGINT' ? 130 : null);
   }
 });
@@ -302,7 +302,7 @@ test('Ctrl-C goes to the command, and the API server lives until the command end
     'trap "" INT; echo ready; sleep 1; kubectl get namespace shop',
   );
   await once(child.stdout, 'data');
-  process.kill(-child.pid, 'SIGINT');
+  process.kill(-Number(child.pid), 'SIGINT');
   const [[code], stderr] = await Promise.all([once(child, 'exit'), text(child.stderr)]);
   assert.equal(code, 0, stderr);
   assert.match(stderr, /warning: cannot read objects such as Secret shop\/db/);
