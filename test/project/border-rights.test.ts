@@ -27,6 +27,9 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   'activities/etcd/backup-api-server.ts': [],
   'activities/etcd/backup-canary.ts': [],
   'activities/objects/backup-objects.ts': [],
+  'activities/snapshot/export.ts': [],
+  'activities/snapshot/readability.ts': [],
+  'activities/snapshot/serve.ts': [],
   // `/readyz` is open to all, and the other request is meant to be refused.
   'activities/node/control-plane-queries.ts': [],
   'activities/zone/admin-access.ts': [],

@@ -1,6 +1,6 @@
 /** `zonewright etcd open`: reads any Kubernetes etcd snapshot on this machine. */
 import { InvalidArgumentError, Option } from 'commander';
-import type { OpenOptions } from '../../etcd/open.ts';
+import type { OpenOptions } from './open-snapshot.ts';
 import { commandAction } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 
@@ -31,7 +31,7 @@ export function addOpenCommand(etcd: CliCommand): void {
     .example('etcd open latest --zone zone03 --export shop', 'Print a namespace from the latest backup')
     .action(
       commandAction(async (output, snapshot: string, command: string[], options: OpenOptions) => {
-        const { openSnapshot } = await import('../../etcd/open.ts');
+        const { openSnapshot } = await import('./open-snapshot.ts');
         return openSnapshot(output, snapshot, command, options);
       }),
     );

@@ -2,21 +2,21 @@
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
 import { pathToFileURL } from 'node:url';
-import { modulePath } from '../../bin/installation.ts';
-import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
+import { modulePath } from '../../../bin/installation.ts';
+import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type {
   OpenedSnapshot,
   SnapshotRequest,
   SnapshotSummary,
   UnreadableObjects,
   WithOpenedSnapshot,
-} from '../../domain/etcd/opened-snapshot.ts';
-import { objectListOf, objectListText } from '../../domain/objects/summary.ts';
-import { formatMegabytes, formatTable } from '../../planning/text/table.ts';
-import { executablesOnPath } from '../../toolchain/on-path.ts';
-import { runInForeground } from '../access/foreground.ts';
-import { resolveExecutable } from '../access/programs.ts';
-import type { Output } from '../terminal/output.ts';
+} from '../../../domain/etcd/opened-snapshot.ts';
+import { objectListOf, objectListText } from '../../../domain/objects/summary.ts';
+import { formatMegabytes, formatTable } from '../../../planning/text/table.ts';
+import { executablesOnPath } from '../../../toolchain/on-path.ts';
+import { runInForeground } from '../../access/foreground.ts';
+import { resolveExecutable } from '../../access/programs.ts';
+import type { Output } from '../../terminal/output.ts';
 
 export interface OpenOptions extends Omit<SnapshotRequest, 'snapshot'> {
   readonly export?: string;
@@ -135,7 +135,7 @@ const runAgainst = (
 
 async function printNamespace(output: Output, opened: OpenedSnapshot, namespace: string): Promise<ExitCode> {
   const { objects, notes, unreadable } = await opened.serve((served) => served.exportNamespace(namespace));
-  const { manifestsYaml } = await import('../../domain/objects/yaml.ts');
+  const { manifestsYaml } = await import('../../../domain/objects/yaml.ts');
   const yaml = manifestsYaml(objects);
   for (const note of notes) output.progress(`note: ${note}`);
   if (output.json) output.result({ format: 'exported-namespace/1', namespace, yaml, notes, unreadable }, '');
