@@ -14,7 +14,7 @@ import { currentContextName, loadContext } from '../connections/contexts.ts';
 import { ClientError } from '../connections/errors.ts';
 import { encryptionKeyOfRecoverySet } from '../domain/backups/recovery-set.ts';
 import { isProven } from '../domain/etcd/catalogue.ts';
-import type { SnapshotRequest, SnapshotRun } from '../domain/etcd/opened-snapshot.ts';
+import type { SnapshotRequest, SnapshotRun } from '../domain/objects/opened-snapshot.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { parseStoredJsonText } from '../domain/store/formats.ts';
 import { chooseBackup, findZoneOfBackups, listZoneBackups } from '../planning/etcd/backups.ts';

@@ -18,7 +18,7 @@ import type {
   SnapshotRun,
   SnapshotSummary,
   WithOpenedSnapshot,
-} from '../domain/etcd/opened-snapshot.ts';
+} from '../domain/objects/opened-snapshot.ts';
 import { DEFAULT_KUBERNETES_VERSION } from '../domain/zone/spec/versions.ts';
 import {
   createProgressEstimator,

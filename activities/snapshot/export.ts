@@ -1,5 +1,5 @@
 /** Selects a namespace's objects from a snapshot, as a restore into a cluster without that namespace would. */
-import type { ExportedNamespace } from '../../domain/etcd/opened-snapshot.ts';
+import type { ExportedNamespace } from '../../domain/objects/opened-snapshot.ts';
 import { isCustomResource, kindOf } from '../../domain/objects/object.ts';
 import { FACT_KINDS, TRANSIENT_KINDS } from '../../domain/objects/selection.ts';
 import { objectListOf, objectListText } from '../../domain/objects/summary.ts';

@@ -2,8 +2,8 @@
 import type { Etcd3 } from 'etcd3';
 import pMap from 'p-map';
 import { fetch } from 'undici';
-import type { UnreadableObjects } from '../../domain/etcd/opened-snapshot.ts';
-import { encryptionOf, parseRegistryKey } from '../../domain/etcd/registry-keys.ts';
+import type { UnreadableObjects } from '../../domain/objects/opened-snapshot.ts';
+import { encryptionOf, parseRegistryKey } from '../../domain/objects/registry-keys.ts';
 import { apiGroupOf, isCustomResource } from '../../domain/objects/object.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { collectionPath, type ResourceType } from '../cloud/kubernetes/collections.ts';

@@ -6,7 +6,7 @@ import {
   parseRegistryKey,
   storedKindOf,
   type RegistryKey,
-} from '../../domain/etcd/registry-keys.ts';
+} from '../../domain/objects/registry-keys.ts';
 import { SnapshotRejected } from '../etcd/scratch.ts';
 import { countKeysAtRevision } from '../etcd/state.ts';
 

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MINUTE } from '../../domain/durations.ts';
-import type { ServedSnapshot, SnapshotRun } from '../../domain/etcd/opened-snapshot.ts';
+import type { ServedSnapshot, SnapshotRun } from '../../domain/objects/opened-snapshot.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
 import { ALL_APIS_SERVED, withScratchApiServer } from '../etcd/backup-api-server.ts';

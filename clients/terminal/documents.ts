@@ -9,7 +9,7 @@ import type { WorkerVersion } from '../../connections/deployments.ts';
 import type { UserAccessCertificates } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { SnapshotSummary, UnreadableObjects } from '../../domain/etcd/opened-snapshot.ts';
+import type { SnapshotSummary, UnreadableObjects } from '../../domain/objects/opened-snapshot.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { StepView } from '../../domain/explain.ts';
 import type { AuditEvent } from '../../domain/logs/audit-events.ts';

@@ -10,7 +10,7 @@ import type {
   SnapshotSummary,
   UnreadableObjects,
   WithOpenedSnapshot,
-} from '../../../domain/etcd/opened-snapshot.ts';
+} from '../../../domain/objects/opened-snapshot.ts';
 import { objectListOf, objectListText } from '../../../domain/objects/summary.ts';
 import { formatMegabytes, formatTable } from '../../../planning/text/table.ts';
 import { executablesOnPath } from '../../../toolchain/on-path.ts';

@@ -1,6 +1,6 @@
 /** What `etcd open` asks of `workers/open-snapshot.ts`, and what it learns about a snapshot. */
-import type { ClusterObject } from '../objects/object.ts';
-import type { ObjectList } from '../objects/summary.ts';
+import type { ClusterObject } from './object.ts';
+import type { ObjectList } from './summary.ts';
 
 export interface SnapshotRequest {
   /** A path or an S3 URL; with `zone`, the name of a backup. */

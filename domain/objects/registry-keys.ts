@@ -1,5 +1,5 @@
 /** How Kubernetes lays out its objects in etcd. Keys here are without the prefix, which is usually `/registry/`. */
-import { kindOf } from '../objects/object.ts';
+import { kindOf } from './object.ts';
 
 export interface RegistryKey {
   /** The part that all keys of the kind share, such as `services/specs`. */
