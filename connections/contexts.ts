@@ -14,6 +14,7 @@ import {
   contextSchema,
   sandboxContextFile,
   sandboxHomeFromEnv,
+  isBackupOnlyContext,
 } from '../domain/context.ts';
 import { contextDeprecationNotes, withHttpUiUrl } from '../domain/compat/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
@@ -161,3 +162,15 @@ export const temporalUiLink = (
     `${withoutCredentials(ui).replace(/\/$/, '')}/namespaces/${namespace}/workflows/${encodeURIComponent(id)}/${runId}`
   );
 };
+
+/** @throws {ClientError} if the context has no domain, and so can have no zones */
+export function assertContextHasDomain(context: Pick<ZonewrightContext, 'name' | 'environment'>): void {
+  if (!isBackupOnlyContext(context)) return;
+  throw new ClientError(
+    'usage',
+    `Cannot use context "${context.name}" for zones: it only backs up attached clusters`,
+    {
+      expectation: 'a context with "environment.domain"; "zonewright init" writes one',
+    },
+  );
+}

@@ -1,6 +1,7 @@
 /** A cluster that zonewright did not create, and only backs up. Operations take its name where they take a zone's. */
 import { z } from 'zod';
 import type { BackupOrigin } from './etcd/backup.ts';
+import { ZonewrightError } from './errors.ts';
 
 /** The operations that serve an attached cluster. All others need a zone's machines or manifest. */
 export const ATTACHED_CLUSTER_OPERATIONS = ['EtcdBackupRestore', 'ProveBackup', 'RestoreObjects'] as const;
@@ -26,11 +27,13 @@ export const attachedClusterSchema = z.object({
   environment: z.string().min(1),
   /** The record of a detached cluster stays, so that its backups are still its own if it is attached again. */
   state: z.enum(['attached', 'detached']),
-  /** When this etcd cluster was first attached under this name. */
+  /** When this cluster was first attached under this name. */
   attachedAt: z.iso.datetime(),
   actor: z.string(),
   /** The host name of the machine that has the credentials. */
   host: z.string(),
+  /** The UID of the `kube-system` namespace. Unlike etcd's cluster id, it survives a restore. */
+  uid: z.string().optional(),
   etcd: z.object({ clusterId: z.string(), version: z.string() }),
   /** Absent without a kubeconfig, in which case no objects can be restored. */
   kubernetesVersion: z.string().optional(),
@@ -54,3 +57,48 @@ export const readableSecretsWarnings = (cluster: AttachedCluster, bucket: string
     : [
         `Secrets are stored readable: every reader of the bucket "${bucket}" can read those of ${cluster.name}. To encrypt the snapshots, run "zonewright etcd attach ${cluster.name} --key-file <file>"`,
       ];
+
+/** How to reach a cluster. It is a file on the machine of the cluster's Temporal worker, and all paths are absolute. */
+export const attachmentSchema = z.object({
+  format: z.literal(1),
+  etcd: z.object({
+    endpoints: z.array(z.string()).min(1),
+    caFile: z.string(),
+    certFile: z.string(),
+    keyFile: z.string(),
+  }),
+  /** The context is fixed when attaching, so that `kubectl config use-context` cannot redirect a restore. */
+  kubeconfig: z.object({ file: z.string(), context: z.string().optional() }).optional(),
+  encryptionConfig: z.string().optional(),
+  snapshotKeyFile: z.string().optional(),
+  scratchFolder: z.string(),
+});
+export type Attachment = z.output<typeof attachmentSchema>;
+
+export interface ClusterInspection {
+  readonly facts: Pick<AttachedCluster, 'uid' | 'etcd' | 'kubernetesVersion' | 'secretsEncrypted'>;
+  readonly kubeconfig: Attachment['kubeconfig'];
+  readonly warnings: readonly string[];
+}
+
+export type InspectCluster = (
+  attachment: Attachment,
+  report: (line: string) => void,
+) => Promise<ClusterInspection>;
+
+/** @throws {ZonewrightError} `InvalidInput` unless objects can be restored into the cluster from backups of `sourceZone` */
+export function assertClusterRestoresObjects(
+  { name, kubernetesVersion }: AttachedCluster,
+  sourceZone: string,
+): void {
+  const refuse = (why: string): never => {
+    throw new ZonewrightError(
+      'InvalidInput',
+      `Cannot restore objects into the attached cluster "${name}": ${why}`,
+    );
+  };
+  if (kubernetesVersion === undefined)
+    refuse(`it has no kubeconfig; add one with "zonewright etcd attach ${name} --kubeconfig <file>"`);
+  if (sourceZone !== name)
+    refuse(`it can use only its own backups; export those of "${sourceZone}" with "zonewright etcd open"`);
+}

@@ -32,6 +32,8 @@ const bucket = patternSchema(
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const file = z.string().min(1, 'path of a PEM file');
 
+const AN_AWS_REGION = 'an AWS region, e.g. "eu-central-1"';
+
 const days = z.number().int().min(1).max(3_650);
 
 const replicaSchema = z
@@ -90,6 +92,13 @@ const replicaSchema = z
 
 /** The settings of the bucket that holds a second copy of each proven backup. */
 export type ReplicaSettings = z.output<typeof replicaSchema>;
+
+/** Stands for the domain of a context that has none. RFC 2606 reserves `.invalid`. */
+const NO_DOMAIN = 'no-domain.invalid';
+
+/** True for a context without a domain. It has no zones, and uses nothing of AWS but an S3-compatible bucket. */
+export const isBackupOnlyContext = ({ environment }: Pick<ContextFile, 'environment'>): boolean =>
+  environment.domain === NO_DOMAIN;
 
 const contextFields = z.strictObject({
   temporal: z
@@ -200,8 +209,11 @@ const contextFields = z.strictObject({
     .strictObject({
       region: z
         .string()
-        .regex(REGION_PATTERN, 'an AWS region, e.g. "eu-central-1"')
-        .meta({ description: 'The AWS region of the environment, in any partition.' }),
+        .regex(/^[\w-]+$/, { error: AN_AWS_REGION, abort: true })
+        .meta({
+          description:
+            'The AWS region of the environment, in any partition. With "endpoint", any name that the server expects.',
+        }),
       profile: z.string().min(1).exactOptional().meta({
         description: "A profile in the AWS config files. Default: the AWS SDK's default credential chain.",
       }),
@@ -218,7 +230,7 @@ const contextFields = z.strictObject({
         }),
       endpoint: webUrl('https://aws.example.com').exactOptional().meta({
         description:
-          "One URL for all AWS services, for use with an AWS emulator such as the local sandbox. Default: AWS's regional endpoints.",
+          "One URL for all AWS services, for use with an S3-compatible store, or an AWS emulator such as the local sandbox. Default: AWS's regional endpoints.",
       }),
       credentials: z
         .strictObject({
@@ -230,6 +242,10 @@ const contextFields = z.strictObject({
           description:
             'Static credentials, meant for the sandbox, whose keys are valid nowhere else. For a real account, use "profile" or an instance profile.',
         }),
+    })
+    .refine(({ region, endpoint }) => endpoint !== undefined || REGION_PATTERN.test(region), {
+      path: ['region'],
+      error: AN_AWS_REGION,
     })
     .meta({ description: 'How to connect to AWS.' }),
   store: z
@@ -259,9 +275,9 @@ const contextFields = z.strictObject({
   environment: z
     .strictObject({
       name: z.string().min(1).meta({ description: 'The name of the environment, such as "prod".' }),
-      domain: domainName.meta({
+      domain: domainName.default(NO_DOMAIN).meta({
         description:
-          'The DNS domain of the environment. Each zone gets a subdomain, such as "zone03.<domain>".',
+          'The DNS domain of the environment. Each zone gets a subdomain, such as "zone03.<domain>". Default: none, so the context can only back up attached clusters.',
       }),
       names: z.array(z.string().min(1)).exactOptional().meta({
         description:

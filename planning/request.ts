@@ -27,7 +27,7 @@ export interface OperationRequest<T extends OperationType = OperationType> {
   readonly question: string;
   /** The plan as lines of text. */
   readonly plan: string;
-  /** Warning about data that the operation deletes. Shown before the start even if no approval is needed. */
+  /** Warning about data that the operation deletes or exposes. Shown before the start even if no approval is needed. */
   readonly takesAway?: string;
   /** What the operation deletes, stops or overwrites, one item a line. Slack shows it above the plan. */
   readonly destroys?: readonly string[];

@@ -22,6 +22,7 @@ import {
 } from './processes.ts';
 import { SupervisedProcess } from './supervised-process.ts';
 import { programForDatabase } from './temporal-program.ts';
+import { superviseClusterWorkers } from './cluster-workers.ts';
 
 /** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
 const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
@@ -79,6 +80,7 @@ class ControlPlane {
   readonly #stopping = new AbortController();
   readonly #essential: readonly SupervisedProcess[];
   readonly #auxiliary: readonly SupervisedProcess[];
+  readonly #clusters = new Map<string, SupervisedProcess>();
   readonly #checkCredentials: () => Promise<HealthReport['credentials']>;
   #temporal: SupervisedProcess | undefined;
   #client: Client | undefined;
@@ -94,7 +96,10 @@ class ControlPlane {
   async health(): Promise<HealthReport> {
     return checkHealth(
       this.#client,
-      () => [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status),
+      () =>
+        [this.#temporal ?? [], this.#essential, this.#auxiliary, ...this.#clusters.values()]
+          .flat()
+          .map(({ status }) => status),
       await this.#checkCredentials(),
     );
   }
@@ -103,6 +108,7 @@ class ControlPlane {
     if (this.#settings.context.temporal.embedded) await this.#startTemporal();
     await this.#setUpNamespace();
     this.#stopping.signal.throwIfAborted();
+    void superviseClusterWorkers(this.#clusters, this.#settings.context, this.#log, this.#stopping.signal);
     await Promise.all(this.#essential.map((one) => one.start()));
     this.#stopping.signal.throwIfAborted();
     // A failure is logged and shown by the health endpoint, and the process is restarted.
@@ -112,7 +118,9 @@ class ControlPlane {
   async stop(): Promise<void> {
     this.#log('stopping');
     this.#stopping.abort();
-    await Promise.all([...this.#auxiliary, ...this.#essential].map((one) => one.stop()));
+    await Promise.all(
+      [...this.#auxiliary, ...this.#essential, ...this.#clusters.values()].map((one) => one.stop()),
+    );
     await this.#client?.connection.close();
     await this.#temporal?.stop();
   }

@@ -6,6 +6,9 @@ import { areCredentialsBad, withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { getCallerIdentity } from '../../planning/account/account.ts';
 import type { ProcessStatus } from './supervised-process.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
+import { listObjects } from '../../connections/zone-store.ts';
+import { ATTACHED_CLUSTERS_PREFIX } from '../../domain/attached-cluster.ts';
 
 const TIMEOUT_MS = 3_000;
 
@@ -34,14 +37,18 @@ export async function checkHealth(
   };
 }
 
-/** Returns a check that asks STS at most once in `everyMs`. */
+/** Returns a check that asks STS, or a store that may have no STS, at most once in `everyMs`. */
 export function createCredentialsCheck(
   context: ZonewrightContext,
   everyMs = 30_000,
 ): () => Promise<HealthReport['credentials']> {
   let last: { readonly at: number; readonly found: Promise<HealthReport['credentials']> } | undefined;
   const check = (): Promise<HealthReport['credentials']> =>
-    withServerAws(context, getCallerIdentity).then(
+    withServerAws<unknown>(context, (aws) =>
+      isBackupOnlyContext(context)
+        ? listObjects(aws, context.store.bucket, ATTACHED_CLUSTERS_PREFIX)
+        : getCallerIdentity(aws),
+    ).then(
       () => 'valid',
       (error: unknown) => (areCredentialsBad(error) ? 'rejected' : 'unknown'),
     );

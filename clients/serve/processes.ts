@@ -132,3 +132,10 @@ export function auxiliaryProcesses({
     });
   return processes;
 }
+
+export const clusterWorkerProcess = (context: ZonewrightContext, cluster: string): ProcessDefinition => ({
+  name: `cluster-${cluster}`,
+  command: cli('worker', `--cluster=${cluster}`),
+  env: environmentFor(context),
+  ready: /worker ready/,
+});

@@ -4,7 +4,7 @@ import { GetPolicyCommand, NoSuchEntityException } from '@aws-sdk/client-iam';
 import { DescribeKeyCommand, NotFoundException } from '@aws-sdk/client-kms';
 import { HeadBucketCommand, S3ServiceException } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { type ZonewrightContext, assertContextHasDomain } from '../../connections/contexts.ts';
 import {
   accountStackTemplate,
   STACK_NAME,
@@ -58,6 +58,7 @@ export async function planAccountSetup(
   context: ZonewrightContext,
 ): Promise<AccountSetup> {
   const { bucket } = context.store;
+  assertContextHasDomain(context);
   const { domain } = context.environment;
   const { accountId } = await getCallerIdentity(aws);
   const stack = await waitForStableStack(cloudFormation, STACK_NAME);

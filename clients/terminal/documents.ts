@@ -48,6 +48,7 @@ import type { ZoneKeys } from '../zones/keys.ts';
 import type { AutoReplaceState } from '../../planning/zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { DownloadedBackup } from '../etcd/download.ts';
+import type { AttachResult } from '../etcd/attach.ts';
 
 export interface Documents {
   /** Any command that fails before it has a result. */
@@ -209,6 +210,10 @@ export interface Documents {
   'imported-backup/1': ImportedBackup;
   /** `etcd download`: the backup, and the file that has its plain snapshot. */
   'downloaded-backup/1': DownloadedBackup;
+  /** `etcd attach`: the cluster's record in the zone store. */
+  'attached-cluster/1': AttachResult;
+  /** `etcd detach`: the cluster, and the ids of its deleted schedules. */
+  'detached-cluster/1': { readonly name: string; readonly deletedSchedules: readonly string[] };
   /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */
   'pinned-backup/1': { readonly zone: string; readonly backup: string; readonly pinned: boolean };
 

@@ -5,12 +5,15 @@ import { isProven, type Backup } from '../etcd/catalogue.ts';
 import { encryptionKeyOfRecoverySet, type RecoverySet } from '../backups/recovery-set.ts';
 import { minorVersionOf } from '../zone/spec/versions.ts';
 import { assertZoneActive, zoneOverview, type ZoneManifest } from '../zone/state/manifest.ts';
+import type { AttachedCluster } from '../attached-cluster.ts';
 
 export interface ObjectSource {
   readonly folder: string;
-  readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256'>;
+  readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'encryption'>;
   /** True unless the backup was taken of this very zone. An earlier zone with the same name is another zone. */
   readonly isOtherZone: boolean;
+  /** Set for an attached cluster, whose Temporal worker already has the keys. */
+  readonly attached?: true;
 }
 
 /**
@@ -48,4 +51,24 @@ export function requireObjectSource(
   if (set !== undefined) encryptionKeyOfRecoverySet(set);
   const { key, versionId, bytes, sha256 } = snapshot;
   return { folder, snapshot: { key, versionId, bytes, sha256 }, isOtherZone };
+}
+
+/** Like `requireObjectSource`, for an attached cluster, whose backups have no recovery set. */
+export function requireAttachedObjectSource(
+  { name, attachedAt }: AttachedCluster,
+  found: Backup,
+): ObjectSource {
+  const { backup, folder, state, claim, snapshot } = found;
+  if (!isProven(found) || claim === undefined || snapshot === undefined)
+    throw new ZonewrightError(
+      'InvalidInput',
+      `Cannot restore objects from backup "${backup}" into cluster "${name}": it is ${state}, expected a proven backup`,
+    );
+  const { key, versionId, bytes, sha256, encryption } = snapshot;
+  return {
+    folder,
+    snapshot: { key, versionId, bytes, sha256, encryption },
+    isOtherZone: claim.zoneCreatedAt !== attachedAt,
+    attached: true,
+  };
 }

@@ -24,6 +24,8 @@ export const etcdOperations = {
 
     input: zoneOperationInput.extend({
       limitMs: timeLimitMsSchema.default(4 * HOUR),
+      /** Set if `zone` names an attached cluster. */
+      attached: z.literal(true).optional(),
       ...deprecatedBackupFields,
     }),
   },
@@ -39,6 +41,8 @@ export const etcdOperations = {
     input: zoneOperationInput.extend({
       backup: z.string().min(1),
       limitMs: timeLimitMsSchema.default(2 * HOUR),
+      /** Set if `zone` names an attached cluster. */
+      attached: z.literal(true).optional(),
     }),
   },
   MaintainEtcd: {

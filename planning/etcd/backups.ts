@@ -12,6 +12,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { findZone } from '../zones/find-zone.ts';
+import { readClusterRecord } from './attached-clusters.ts';
 
 /** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
@@ -22,11 +23,13 @@ export const listZoneBackups = (context: ZonewrightContext, zone: string): Promi
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
 
 /**
- * Resolves a zone's name or domain. A zone whose backups were imported has no manifest, and is found by those backups.
+ * Resolves a zone's name or domain, or the name of a cluster that is or was attached.
+ * A zone whose backups were imported has no manifest, and is found by those backups.
  *
  * @throws {ClientError} if the zone has neither
  */
 export async function findZoneOfBackups(name: string, context: ZonewrightContext): Promise<string> {
+  if (await withAws(context, (aws) => readClusterRecord(aws, context.store.bucket, name))) return name;
   try {
     return (await findZone(name, context)).zone;
   } catch (error) {

@@ -6,9 +6,10 @@ import { cadenceText } from '../../domain/schedules.ts';
 import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
 import { defined } from '../input/short-input.ts';
 import { formatMegabytes, formatTable } from '../text/table.ts';
-import { findActiveZone } from '../zones/find-zone.ts';
+import { findBackupTarget } from '../etcd/backup-target.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { readableSecretsWarnings, type AttachedCluster } from '../../domain/attached-cluster.ts';
 
 /**
  * Plans a backup, and shows which older backups retention would keep and delete once the new one is verified.
@@ -34,7 +35,7 @@ export async function prepare(
     weekly: keepWeekly,
     monthly: keepMonthly,
   });
-  const { zone, environment, domain } = await findActiveZone(name, context);
+  const { zone, environment, domain, cluster } = await findBackupTarget(name, context);
   const [backups, now] = await Promise.all([
     listZoneBackups(context, zone),
     readZoneBackupRetention(context, zone),
@@ -44,6 +45,11 @@ export async function prepare(
   const { keep, remove } = previewRetentionAfterNextBackup(backups, next);
   const frequency = cadence === undefined ? 'once' : cadenceText(cadence);
   const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
+  const warnings = cluster === undefined ? [] : attachedClusterWarnings(cluster, context);
+  const notices = [
+    ...warnings.map((warning) => `warning: ${warning}`),
+    ...(remove.length === 0 ? [] : [deletionWarning(zone, remove)]),
+  ];
   const rows = [
     ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
     ...remove.map((backup) => [backup, 'delete', 'no retention rule keeps it']),
@@ -52,12 +58,20 @@ export async function prepare(
     type: 'EtcdBackupRestore',
     id: `backup-${zone}`,
     question: `Back up etcd of ${domain}?`,
-    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${retentionRulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
-    document: { zone, ...cadence, everyMs: cadence?.everyMs ?? null, rules: next.rules, keep, remove },
-    ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
+    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${retentionRulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}${warnings.map((warning) => `\n\nwarning: ${warning}`).join('')}`,
+    document: {
+      zone,
+      ...cadence,
+      everyMs: cadence?.everyMs ?? null,
+      rules: next.rules,
+      keep,
+      remove,
+      ...(cluster && { warnings }),
+    },
+    ...(notices.length === 0 ? {} : { takesAway: notices.join('\n') }),
     // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
     hash: JSON.stringify(next.rules),
-    input: { environment, bucket: context.store.bucket, zone },
+    input: { environment, bucket: context.store.bucket, zone, ...(cluster && { attached: true }) },
     ...(hasNewRules
       ? {
           provide: async () =>
@@ -67,6 +81,14 @@ export async function prepare(
     done: backedUpText,
   };
 }
+
+const attachedClusterWarnings = (
+  cluster: AttachedCluster,
+  { store }: RequestDependencies['context'],
+): string[] => [
+  ...readableSecretsWarnings(cluster, store.bucket),
+  ...(store.replica === undefined ? [] : ['backups of an attached cluster are not copied to the replica']),
+];
 
 const deletionWarning = (zone: string, remove: readonly string[]): string =>
   [

@@ -3,7 +3,7 @@ import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
 import { formatTable } from '../text/table.ts';
-import { findActiveZone } from '../zones/find-zone.ts';
+import { findBackupTarget } from '../etcd/backup-target.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
@@ -16,7 +16,7 @@ export async function prepare(
   { context }: RequestDependencies,
   { zone: name, backup: wanted }: ParsedShortInput<'ProveBackup'>,
 ): Promise<OperationRequest<'ProveBackup'>> {
-  const { zone, environment, domain } = await findActiveZone(name, context);
+  const { zone, environment, domain, cluster } = await findBackupTarget(name, context);
   const isFit = ({ snapshot }: Backup): boolean => snapshot !== undefined;
   const backups = await listZoneBackups(context, zone);
   const { backup, snapshot, state } = chooseBackup(backups, wanted, zone, { isFit, what: 'backup' });
@@ -32,7 +32,7 @@ export async function prepare(
     plan: `restore ${backup} (${state}, revision ${snapshot.lastRevision}) into a scratch etcd and verify the restored data`,
     document: { zone, backup, state },
     hash: backup,
-    input: { environment, zone, bucket: context.store.bucket, backup },
+    input: { environment, zone, bucket: context.store.bucket, backup, ...(cluster && { attached: true }) },
     done: provenText,
   };
 }

@@ -17,13 +17,15 @@ import {
 } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { chooseBackup, listZoneBackups } from '../etcd/backups.ts';
-import { findActiveZone } from '../zones/find-zone.ts';
+import { findBackupTarget, type BackupTarget } from '../etcd/backup-target.ts';
 import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { assertClusterRestoresObjects, type AttachedCluster } from '../../domain/attached-cluster.ts';
+import { isTaskQueuePolled } from '../../connections/pollers.ts';
+import { zoneQueue } from '../../domain/queues.ts';
 
 type Request = z.output<typeof objectRestoreRequest>;
 
@@ -34,17 +36,18 @@ export async function prepare(
 ): Promise<OperationRequest<'RestoreObjects'>> {
   const scope = scopeOf({ ...options, allNamespaces: options.allNamespaces || undefined });
   const { context } = sources;
-  const manifest = await findActiveZone(name, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'RestoreObjects' });
-  const { zone, environment } = manifest;
+  const target = await findBackupTarget(name, context);
+  if (target.cluster) assertClusterRestoresObjects(target.cluster, options.fromZone ?? name);
+  else await assertBordersSupportOperation(context, target, { type: 'RestoreObjects' });
+  const { zone, environment, cluster } = target;
   const { fromZone: sourceZone = zone } = options;
   const isFit = ({ state }: Backup): boolean => state === 'proven';
   const all = await listZoneBackups(context, sourceZone);
   const found = chooseBackup(all, wanted, sourceZone, { isFit, what: 'proven backup' });
   const { backup } = found;
   const request = { zone, bucket: context.store.bucket, backup, sourceZone, ...scope };
-  sources.progress(`comparing backup ${backup} with ${zone} on its border`);
-  const plan = await queryObjectRestorePlan(await sources.temporal(), request);
+  sources.progress(`comparing backup ${backup} with ${zone} on ${cluster?.host ?? 'its border'}`);
+  const plan = await queryObjectRestorePlan(await sources.temporal(), request, cluster);
   const { writes: _writes, ...shown } = plan;
   const { created, overwritten, unchanged, unreadable } = plan;
   const names = { zone, sourceZone, backup, ...scope };
@@ -52,8 +55,8 @@ export async function prepare(
   return {
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
-    question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${manifest.domain}?`,
-    plan: planText(manifest, found, request, plan),
+    question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${target.domain}?`,
+    plan: planText(target, found, request, plan),
     destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
     document: { ...names, ...shown },
     hash: plan.hash,
@@ -80,9 +83,21 @@ function scopeOf({
 }
 
 /** Unlike other queries it is never cut short, because the workflow has a copy of the backup to delete. */
-export async function queryObjectRestorePlan(client: Client, request: Request): Promise<ObjectRestorePlan> {
+export async function queryObjectRestorePlan(
+  client: Client,
+  request: Request,
+  cluster?: AttachedCluster,
+): Promise<ObjectRestorePlan> {
   const { zone } = request;
-  if ((await queryClusterResources(client, zone)) === undefined)
+  if (cluster && !(await isTaskQueuePolled(client, zoneQueue(zone), 'activities')))
+    throw new ClientError(
+      'failed',
+      `Cannot restore objects into cluster "${zone}": its Temporal worker is not running`,
+      {
+        expectation: `"zonewright serve" or "zonewright worker --cluster ${zone}" on ${cluster.host}`,
+      },
+    );
+  if (!cluster && (await queryClusterResources(client, zone)) === undefined)
     throw new ClientError(
       'failed',
       `Cannot restore objects into zone "${zone}": its Temporal worker or its API server is not responding`,
@@ -105,7 +120,7 @@ const scopeFlag = (namespace: string | undefined): string =>
   namespace === undefined ? '--all-namespaces' : `--namespace ${namespace}`;
 
 function planText(
-  { domain, createdAt }: ZoneManifest,
+  { domain, createdAt }: BackupTarget,
   { backup, startedAt, state, claim, proofs: [proof] }: Backup,
   { zone, sourceZone, namespace }: Request,
   plan: ObjectRestorePlan,

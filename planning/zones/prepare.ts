@@ -1,7 +1,11 @@
 /** Gathers what is needed to plan a zone from its zone file: account facts, DNS, image and quotas. Read-only. */
 import { dirname } from 'node:path';
 import type { AwsClients } from '../../connections/aws.ts';
-import { borderTemporalEndpoint, type ZonewrightContext } from '../../connections/contexts.ts';
+import {
+  borderTemporalEndpoint,
+  type ZonewrightContext,
+  assertContextHasDomain,
+} from '../../connections/contexts.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
@@ -74,6 +78,7 @@ export async function prepareZone(
   file: string,
   options: PrepareZoneOptions,
 ): Promise<PreparedZone> {
+  assertContextHasDomain(context);
   const given = withoutChartCredentials(read.spec);
   const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: given.kubernetes.version };
   const resources = await withDownloadedPrivateCharts(read.spec.resources ?? [], (sources) =>

@@ -45,6 +45,7 @@ export const backupResponses: Pick<Responses, BackupActivity> = {
       ...(state === 'abandoned' ? {} : { snapshot: snapshotOf(backup, folder) }),
     };
   },
+  'backup.attachedOrigin': ({ zone }) => ({ zone, domain: zone, zoneCreatedAt: AT }),
   'backup.collect': () => ({ missing: [] }),
   'backup.deliverKey': () => ({ keyId: '0123456789abcdef', serviceCidr: '10.96.0.0/16' }),
   'backup.settle': () => ({ ended: 0, deleted: 0 }),

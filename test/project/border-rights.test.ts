@@ -23,6 +23,8 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   'activities/cloud/kubernetes/client.ts': [],
   'activities/cloud/kubernetes/collections.ts': [],
   'activities/cloud/kubernetes/objects-api.ts': [],
+  // Requests to an attached cluster, which has no border.
+  'activities/attached/kubeconfig.ts': [],
   // Requests to the API server of a backup.
   'activities/etcd/backup-api-server.ts': [],
   'activities/etcd/backup-canary.ts': [],

@@ -40,6 +40,7 @@ export const GATE_FILES = {
     'test/agents/sign-in.test.ts': 0.3,
     'test/cli/etcd-open.test.ts': 1.5,
     'test/cli/etcd-open-sources.test.ts': 1.5,
+    'test/attached/existing-cluster.test.ts': 2.5,
     'test/cli/serve.test.ts': 1.1,
     'test/cli/approvals.test.ts': 2.9,
     'test/cli/cloud.test.ts': 1.1,

@@ -7,6 +7,8 @@
  *    operation fails, but keeps the backup as unproven.
  * 4. Delete the backups that the retention rules no longer keep. No undo; a failure is only reported.
  * 5. Copy the backup to the replica, if there is one. No undo; a failure fails the operation, but keeps the backup.
+ *
+ * An attached cluster gets no recovery set and no copy, and is never defragmented.
  */
 import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import {
@@ -22,7 +24,8 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import {
   isDamagedBackupFailure,
   RECOVERY_SET_PATCH,
-  requireActiveZone,
+  requireBackupSource,
+  type BackupSource,
   verifyBackupByRestoring,
 } from './proof.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -52,16 +55,16 @@ export interface EtcdBackupResult {
 
 export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
   runOperation(operations.EtcdBackupRestore, raw, async (operation, input) => {
-    const { zone, bucket, limitMs } = input;
+    const { zone, bucket, limitMs, attached } = input;
     const backup = operation.id;
-    const origin = await requireActiveZone(operation, bucket, zone);
+    const origin = await requireBackupSource(operation, input, attached);
     const { snapshot, missing } = await takeBackup(operation, origin, bucket, limitMs / 2);
     const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot);
     exemptBackupFromRollback(operation);
     const retained = await applyRetention(operation, input);
-    await defragmentEtcdWhenDue(input);
+    if (!attached) await defragmentEtcdWhenDue(input);
     // The copy comes last, so that a broken replica does not stop retention and defragmentation.
-    const copied = await copyBackupToReplica(operation, { zone, backup }, limitMs);
+    const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,
@@ -118,7 +121,7 @@ export interface TakenBackup {
 /** Takes an etcd backup named after the operation, without verifying it. A rollback deletes the backup. */
 export async function takeBackup(
   operation: Operation,
-  origin: BackupOrigin,
+  { attached, ...origin }: BackupSource,
   bucket: string,
   limitMs: number,
 ): Promise<TakenBackup> {
@@ -140,9 +143,10 @@ export async function takeBackup(
   const record = await operation.asStep('snapshot', stream, 'streaming etcd to the zone store');
   // The set follows the snapshot, so that it has every key that the snapshot's Secrets can be encrypted with. It
   // precedes the metadata, so that a backup is not listed as complete without it.
-  const { missing } = patched(RECOVERY_SET_PATCH)
-    ? await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set')
-    : { missing: [] };
+  const { missing } =
+    !attached && patched(RECOVERY_SET_PATCH)
+      ? await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set')
+      : { missing: [] };
   await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
   return { snapshot: record, missing };
 }

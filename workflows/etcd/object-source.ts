@@ -31,11 +31,13 @@ export async function withBackupOnBorder<T>(
   const { workflowId, runId } = workflowInfo();
   // Without a lease, the copy is deleted even after the operation has lost the zone lock.
   const unlocked = { lease: { none: workflowId } };
-  const serve = async ({ folder, snapshot, isOtherZone }: ObjectSource): Promise<T> => {
-    const settings = await scheduleMutation['backup.deliverKey']({ zone, folder }, unlocked, {
-      ...SHORT_ACTIVITY_OPTIONS,
-      summary: "delivering the backup's encryption key to the border",
-    });
+  const serve = async ({ folder, snapshot, isOtherZone, attached }: ObjectSource): Promise<T> => {
+    const settings = attached
+      ? {}
+      : await scheduleMutation['backup.deliverKey']({ zone, folder }, unlocked, {
+          ...SHORT_ACTIVITY_OPTIONS,
+          summary: "delivering the backup's encryption key to the border",
+        });
     return use({ bucket, snapshot, settings, scope: { namespace, isolated, isOtherZone } });
   };
   if (sourceZone === zone) return serve(source);

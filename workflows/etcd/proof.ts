@@ -23,6 +23,22 @@ export interface ZoneBackup {
 /** Patch id. Older runs store no recovery set, and their proofs read no Secret. */
 export const RECOVERY_SET_PATCH = 'backup-recovery-set';
 
+/** The zone or attached cluster to back up. */
+export type BackupSource = BackupOrigin & { readonly attached?: true };
+
+/** Throws `Conflict` unless the zone is active, or the cluster is attached. */
+export async function requireBackupSource(
+  operation: Operation,
+  { bucket, zone }: Pick<ZoneBackup, 'bucket' | 'zone'>,
+  attached: true | undefined,
+): Promise<BackupSource> {
+  if (!attached) return requireActiveZone(operation, bucket, zone);
+  return {
+    ...(await operation.read['backup.attachedOrigin']({ bucket, zone }, "reading the cluster's record")),
+    attached,
+  };
+}
+
 /** Reads the zone's identity from its manifest. Throws `Conflict` unless the zone is active. */
 export async function requireActiveZone(
   operation: Operation,

@@ -13,22 +13,26 @@ import { copyBackupToReplica } from './replicate.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
-  runOperation(operations.ProveBackup, raw, async (operation, { zone, bucket, backup, limitMs }) => {
-    const { state, snapshot } = await operation.read['backup.describe'](
-      { bucket, zone, backup },
-      'describing the backup',
-    );
-    if (snapshot === undefined) {
-      throw ApplicationFailure.nonRetryable(
-        `Cannot prove backup "${backup}": it is ${state}, expected one with a snapshot`,
-        'Conflict',
+  runOperation(
+    operations.ProveBackup,
+    raw,
+    async (operation, { zone, bucket, backup, limitMs, attached }) => {
+      const { state, snapshot } = await operation.read['backup.describe'](
+        { bucket, zone, backup },
+        'describing the backup',
       );
-    }
-    const proof = await operation.asStep(
-      'proof',
-      () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
-      `restoring ${backup} into a scratch etcd`,
-    );
-    await copyBackupToReplica(operation, { zone, backup }, limitMs);
-    return proof;
-  });
+      if (snapshot === undefined) {
+        throw ApplicationFailure.nonRetryable(
+          `Cannot prove backup "${backup}": it is ${state}, expected one with a snapshot`,
+          'Conflict',
+        );
+      }
+      const proof = await operation.asStep(
+        'proof',
+        () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
+        `restoring ${backup} into a scratch etcd`,
+      );
+      if (!attached) await copyBackupToReplica(operation, { zone, backup }, limitMs);
+      return proof;
+    },
+  );

@@ -16,7 +16,7 @@ import type { ObjectSource } from '../../domain/objects/source.ts';
 import { objectListText, type ObjectList, type RestoreObjectsResult } from '../../domain/objects/summary.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { exemptBackupFromRollback } from './etcd-backup-restore.ts';
-import { requireActiveZone } from './proof.ts';
+import { requireBackupSource } from './proof.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -40,7 +40,9 @@ export const restoreObjects = (raw: unknown): Promise<RestoreObjectsResult> =>
         'objects were restored from it',
       );
     const safety =
-      plan.overwritten.count === 0 || input.isNewZone ? undefined : await takeSafetyBackup(operation, input);
+      plan.overwritten.count === 0 || input.isNewZone
+        ? undefined
+        : await takeSafetyBackup(operation, input, source);
     const wayBack = safety === undefined ? '' : ` (backup ${safety} has their previous state)`;
     operation.commit(`some objects may have been restored${wayBack}`);
     const outcome = await writeUntilAccepted(operation, input, source, plan);
@@ -80,8 +82,9 @@ const makePlanOnBorder = (
 async function takeSafetyBackup(
   operation: Operation,
   { zone, bucket, limitMs }: Input,
+  { attached }: ObjectSource,
 ): Promise<string | undefined> {
-  const origin = await requireActiveZone(operation, bucket, zone);
+  const origin = await requireBackupSource(operation, { bucket, zone }, attached);
   const backup = await takeProvenSafetyBackup(operation, origin, bucket, limitMs);
   exemptBackupFromRollback(operation);
   await pinSafetyBackup(operation, { zone, bucket });

@@ -6,9 +6,8 @@ import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { takeBackup } from './etcd-backup-restore.ts';
-import { verifyBackupByRestoring } from './proof.ts';
+import { verifyBackupByRestoring, type BackupSource } from './proof.ts';
 import type { BackupName } from '../../activities/cloud/store/backups.ts';
-import type { BackupOrigin } from '../../domain/etcd/backup.ts';
 
 /** Patch id. Older runs notice a damaged snapshot or an unusable key only at the step that needs it. */
 const CHECKS_FIRST = 'restore-checks-first';
@@ -69,7 +68,7 @@ export async function takeSafetyBackup(
 /** Takes and proves a backup. Returns its name, unless it failed and the user has skipped it. */
 export function takeProvenSafetyBackup(
   operation: Operation,
-  origin: BackupOrigin,
+  origin: BackupSource,
   bucket: string,
   limitMs: number,
 ): Promise<string | undefined> {

@@ -13,8 +13,9 @@ import { addOpenCommand } from './open.ts';
 import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
+import { addAttachCommands } from './attach.ts';
 
-const ZONE = 'zone name';
+const ZONE = 'name of a zone or an attached cluster';
 const BACKUP = 'backup name, a unique part of it, or "latest"';
 
 export function addEtcdCommands(program: CliCommand): void {
@@ -46,6 +47,7 @@ export function addEtcdCommands(program: CliCommand): void {
   );
   addBackupCommands(etcd);
   addDownloadCommand(etcd);
+  addAttachCommands(etcd);
   addDrillCommand(etcd);
   addOpenCommand(etcd);
   addEtcdUpkeepCommands(etcd);

@@ -3,11 +3,13 @@ import { pathToFileURL } from 'node:url';
 import type { CliCommand } from '../shared/command.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { commandAction } from '../../terminal/output.ts';
+import { Option } from 'commander';
 
 /** Commands that run a server. The CLI does not trace them: a worker sets up its own tracing, and the others have none. */
 export const SERVER_COMMANDS: readonly string[] = ['serve', 'worker', 'zone-proxy'];
 
 interface WorkerFlags {
+  readonly cluster?: string;
   readonly host?: string;
   readonly takeOver?: boolean;
   readonly metrics?: string;
@@ -37,8 +39,19 @@ export function addServerCommands(program: CliCommand): void {
       'serve Prometheus metrics at this address (default: $ZONEWRIGHT_METRICS)',
     )
     .option('--record <file>', 'log each AWS call to this file, without payloads, secrets or account numbers')
+    .addOption(
+      new Option(
+        '--cluster <name>',
+        'run only the Temporal worker of a cluster that was attached on this machine',
+      ).conflicts(['host', 'takeOver', 'record']),
+    )
     .action(
-      commandAction((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))),
+      commandAction((_output, flags: WorkerFlags) =>
+        serve(
+          flags.cluster === undefined ? 'workers/run-worker.ts' : 'workers/run-cluster-worker.ts',
+          argumentsOf(flags),
+        ),
+      ),
     );
   program
     .command('zone-proxy')
@@ -47,8 +60,10 @@ export function addServerCommands(program: CliCommand): void {
     .action(commandAction(() => serve('workers/run-zone-proxy.ts', [])));
 }
 
-function argumentsOf({ host, takeOver, metrics, record }: WorkerFlags): string[] {
-  const values = Object.entries({ host, metrics, record }).filter(([, value]) => value !== undefined);
+function argumentsOf({ host, takeOver, metrics, record, cluster }: WorkerFlags): string[] {
+  const values = Object.entries({ host, metrics, record, cluster }).filter(
+    ([, value]) => value !== undefined,
+  );
   return [...values.map(([name, value]) => `--${name}=${value}`), ...(takeOver ? ['--take-over'] : [])];
 }
 

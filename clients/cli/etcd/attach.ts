@@ -1,0 +1,62 @@
+/** `zonewright etcd attach` and `etcd detach`: back up a cluster that zonewright did not create. */
+import type { AttachOptions } from '../../etcd/attach.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
+import type { CliCommand } from '../shared/command.ts';
+
+export function addAttachCommands(etcd: CliCommand): void {
+  etcd
+    .command('attach')
+    .argument('<name>', 'name for the cluster, which backup commands take in place of a zone')
+    .option('--store <url>', "bucket for the backups, as s3://BUCKET (default: the context's)")
+    .option('--store-endpoint <url>', 'URL of an S3-compatible store (default: AWS)')
+    .option('--store-region <name>', 'region of the bucket (default: $AWS_REGION, or us-east-1)')
+    .option('--endpoints <urls>', 'comma-separated etcd endpoints (default: https://127.0.0.1:2379)')
+    .option('--cacert <file>', "etcd's CA certificate (default: kubeadm's)")
+    .option('--cert <file>', "client certificate for etcd (default: kubeadm's)")
+    .option('--key <file>', "private key of --cert (default: kubeadm's)")
+    .option('--kubeconfig <file>', "kubeconfig for restoring namespaces (default: kubeadm's, if readable)")
+    .option('--no-kubeconfig', 'use no kubeconfig, and only take backups')
+    .option('--encryption-config <file>', "the API server's EncryptionConfiguration, for restoring Secrets")
+    .option('--key-file <file>', 'encrypt the snapshots with the first key in this file')
+    .option('--scratch-dir <folder>', 'folder in which backups are proven (default: beside the contexts)')
+    .description('attach an existing cluster for backups, or change its settings')
+    .example('etcd attach prod --store s3://acme-etcd', 'Attach the kubeadm cluster of this machine')
+    .example('etcd attach prod --key-file backup.key', 'Encrypt its snapshots from now on')
+    .action(commandAction(attach));
+  etcd
+    .command('detach')
+    .argument('<name>', 'name of an attached cluster')
+    .option('--yes', 'do not ask for confirmation')
+    .description('stop backing up an attached cluster, and keep its backups')
+    .example('etcd detach prod')
+    .action(commandAction(detach));
+}
+
+async function attach(output: Output, name: string, options: AttachOptions): Promise<void> {
+  const { attachCluster } = await import('../../etcd/attach.ts');
+  const result = await attachCluster(name, options, (line) => output.progress(line));
+  const { etcd, kubernetesVersion, snapshotsEncrypted, secretsEncrypted } = result.cluster;
+  const lines = [
+    `${name} is attached in context "${result.context}": etcd ${etcd.version}, ${kubernetesVersion === undefined ? 'no kubeconfig for restoring namespaces' : `Kubernetes ${kubernetesVersion}`}`,
+    ...result.warnings.map((warning) => `warning: ${warning}`),
+    ...(snapshotsEncrypted
+      ? ['Keep a copy of the key file elsewhere: no backup can be read without it.']
+      : []),
+    `A backup holds only etcd. Keep a copy of the cluster's CAs${secretsEncrypted ? ' and its encryption configuration' : ''} too.`,
+    `Next, keep "zonewright serve" running on this machine, and run "zonewright etcd backup ${name} --every 1h"`,
+  ];
+  output.result({ format: 'attached-cluster/1', ...result }, lines.join('\n'));
+}
+
+async function detach(output: Output, name: string, { yes }: { readonly yes?: boolean }): Promise<void> {
+  const { loadContext } = await import('../../../connections/contexts.ts');
+  const { detachCluster } = await import('../../etcd/detach.ts');
+  const question = `Detach ${name} and delete its backup schedule?`;
+  const deletedSchedules = await detachCluster(loadContext(), name, () => confirm(output, { question, yes }));
+  const lines = [
+    ...deletedSchedules.map((id) => `deleted schedule ${id}`),
+    `${name} is detached; "zonewright etcd backups ${name}" still lists its backups`,
+  ];
+  output.result({ format: 'detached-cluster/1', name, deletedSchedules }, lines.join('\n'));
+}

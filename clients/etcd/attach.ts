@@ -1,0 +1,164 @@
+/** Attaches an existing cluster for backups, or changes its settings. Nothing is saved unless every check passes. */
+import { accessSync, constants } from 'node:fs';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { modulePath } from '../../bin/installation.ts';
+import { defaultScratchFolder, readAttachment, writeAttachment } from '../../connections/attachments.ts';
+import { withAws } from '../../connections/aws.ts';
+import { assertStoreUsable } from '../../connections/backups/store-check.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
+import {
+  attachedClusterKey,
+  attachedClusterNameSchema,
+  attachedClusterSchema,
+  readableSecretsWarnings,
+  type AttachedCluster,
+  type Attachment,
+  type InspectCluster,
+} from '../../domain/attached-cluster.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import { currentUserIdentity } from '../operations/actor.ts';
+import { contextForAttaching, type StoreOptions } from './attach-context.ts';
+
+export interface AttachOptions extends StoreOptions {
+  readonly endpoints?: string;
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly kubeconfig?: string | false;
+  readonly encryptionConfig?: string;
+  readonly keyFile?: string;
+  readonly scratchDir?: string;
+}
+
+export interface AttachResult {
+  readonly context: string;
+  readonly bucket: string;
+  readonly cluster: AttachedCluster;
+  readonly warnings: readonly string[];
+}
+
+const KUBEADM_ETCD: Attachment['etcd'] = {
+  endpoints: ['https://127.0.0.1:2379'],
+  caFile: '/etc/kubernetes/pki/etcd/ca.crt',
+  certFile: '/etc/kubernetes/pki/apiserver-etcd-client.crt',
+  keyFile: '/etc/kubernetes/pki/apiserver-etcd-client.key',
+};
+
+export async function attachCluster(
+  name: string,
+  options: AttachOptions,
+  report: (line: string) => void,
+): Promise<AttachResult> {
+  parse(attachedClusterNameSchema, name, "the cluster's name");
+  const { context, save } = contextForAttaching(options);
+  const { bucket } = context.store;
+  const attachment = withOptions(
+    readAttachment(context.name, name) ?? kubeadmDefaults(context.name, name, options),
+    options,
+  );
+  // Loaded by path, because `clients/` must not import `workers/`.
+  const { inspectCluster } = (await import(pathToFileURL(modulePath('workers/inspect-cluster.ts')).href)) as {
+    inspectCluster: InspectCluster;
+  };
+  const { facts, kubeconfig, warnings } = await inspectCluster(attachment, report);
+  const cluster = await storeRecord(context, {
+    format: 1,
+    name,
+    environment: context.environment.name,
+    state: 'attached',
+    attachedAt: new Date().toISOString(),
+    actor: currentUserIdentity(),
+    host: hostname(),
+    ...facts,
+    snapshotsEncrypted: attachment.snapshotKeyFile !== undefined,
+  });
+  save();
+  writeAttachment(context.name, name, { ...attachment, kubeconfig });
+  return {
+    context: context.name,
+    bucket,
+    cluster,
+    warnings: [...warnings, ...readableSecretsWarnings(cluster, bucket)],
+  };
+}
+
+function kubeadmDefaults(context: string, name: string, { cacert }: AttachOptions): Attachment {
+  const defaults = {
+    format: 1,
+    etcd: KUBEADM_ETCD,
+    scratchFolder: defaultScratchFolder(context, name),
+  } as const;
+  // With another CA, this machine's kubeconfig may well belong to another cluster.
+  if (cacert !== undefined && cacert !== KUBEADM_ETCD.caFile) return defaults;
+  const file = '/etc/kubernetes/admin.conf';
+  try {
+    accessSync(file, constants.R_OK);
+    return { ...defaults, kubeconfig: { file } };
+  } catch {
+    return defaults;
+  }
+}
+
+function withOptions(
+  { etcd, ...base }: Attachment,
+  { endpoints, kubeconfig, ...files }: AttachOptions,
+): Attachment {
+  const path = (given: string | undefined): string | undefined => given && resolve(given);
+  // etcdctl accepts an endpoint without a scheme.
+  const urlOf = (endpoint: string): string =>
+    endpoint
+      .trim()
+      .replace(/^(?!\w+:\/\/)/, 'https://')
+      .replace(/\/$/, '');
+  return {
+    ...base,
+    etcd: {
+      endpoints: endpoints?.split(',').map(urlOf) ?? etcd.endpoints,
+      caFile: path(files.cacert) ?? etcd.caFile,
+      certFile: path(files.cert) ?? etcd.certFile,
+      keyFile: path(files.key) ?? etcd.keyFile,
+    },
+    ...(kubeconfig !== undefined && {
+      kubeconfig: kubeconfig === false ? undefined : { file: resolve(kubeconfig) },
+    }),
+    encryptionConfig: path(files.encryptionConfig) ?? base.encryptionConfig,
+    snapshotKeyFile: path(files.keyFile) ?? base.snapshotKeyFile,
+    scratchFolder: path(files.scratchDir) ?? base.scratchFolder,
+  };
+}
+
+const storeRecord = (context: ZonewrightContext, wanted: AttachedCluster): Promise<AttachedCluster> =>
+  withAws(context, async (aws) => {
+    const [{ bucket }, key] = [context.store, attachedClusterKey(wanted.name)];
+    await assertStoreUsable(aws.s3, bucket);
+    for (;;) {
+      const stored = await readTextWithEtag(aws, bucket, key);
+      const record = stored
+        ? replacing(parseStoredJsonText(attachedClusterSchema, stored.text, `"${key}"`), wanted)
+        : wanted;
+      if (await writeTextIfUnchanged(aws, { bucket, key }, JSON.stringify(record), stored?.etag))
+        return record;
+    }
+  });
+
+/** Another cluster gets a new `attachedAt`, by which retention tells its backups from those of the earlier one. */
+function replacing(earlier: AttachedCluster, wanted: AttachedCluster): AttachedCluster {
+  const { name, state, attachedAt, host } = earlier;
+  const isSame =
+    earlier.uid && wanted.uid ? earlier.uid === wanted.uid : earlier.etcd.clusterId === wanted.etcd.clusterId;
+  const refuse = (why: string, remedy: string): never => {
+    throw new ClientError('refused', `Cannot attach "${name}": ${why}`, {
+      expectation: `${remedy}, or "zonewright etcd detach ${name}" first`,
+    });
+  };
+  if (state === 'attached' && !isSame)
+    refuse(`another cluster is attached under this name, on ${host}`, 'another name');
+  if (state === 'attached' && earlier.snapshotsEncrypted && !wanted.snapshotsEncrypted)
+    refuse(`its snapshots are encrypted with a key on ${host}`, '--key-file');
+  return isSame ? { ...wanted, attachedAt } : wanted;
+}

@@ -1,0 +1,218 @@
+/** Follows docs/start/existing-cluster.md without root, on a kubeadm control plane and a store that has only S3. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import {
+  appendFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { withEtcdVoters } from '../../activities/cloud/etcd/client.ts';
+import type { HealthReport } from '../../clients/serve/health.ts';
+import { obtainAllTools } from '../../toolchain/index.ts';
+import type { CliResult } from '../cli/cli.ts';
+import { freeAddresses } from '../free-addresses.ts';
+import { BUCKET, CREDENTIALS, openTestStore } from '../machine/stand-ins.ts';
+import { until } from '../system/until.ts';
+import { startKubeadmCluster } from './kubeadm.ts';
+
+const AS_NON_ROOT = process.getuid?.() === 0 ? ['unshare', '--map-user=65534', '--map-group=65534'] : [];
+const [program = '', ...main] = [
+  ...AS_NON_ROOT,
+  process.execPath,
+  join(import.meta.dirname, '../../clients/cli/main.ts'),
+];
+const [apiServerKey, snapshotKey] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')];
+
+await obtainAllTools(['temporal', 'etcd', 'etcdutl']);
+const cluster = await startKubeadmCluster({
+  encryptionConfiguration: JSON.stringify({
+    apiVersion: 'apiserver.config.k8s.io/v1',
+    kind: 'EncryptionConfiguration',
+    // Secrets stay readable, for the warning. Restoring a ConfigMap still needs the key.
+    resources: [
+      {
+        resources: ['configmaps'],
+        providers: [{ aescbc: { keys: [{ name: 'one', secret: apiServerKey }] } }],
+      },
+    ],
+  }),
+});
+const { kubectl, etcd } = cluster;
+const store = await openTestStore();
+const folder = mkdtempSync(join(tmpdir(), 'zonewright-attached-'));
+const home = join(folder, 'config');
+const scratch = join(home, 'attached/backups/prod');
+const addresses = await freeAddresses(['temporal', 'health', 'metrics', 'workerMetrics']);
+const env = {
+  ...process.env,
+  ZONEWRIGHT_HOME: home,
+  ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
+  ZONEWRIGHT_CONTEXT: '',
+  AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: CREDENTIALS.secretAccessKey,
+};
+let serve: ChildProcess | undefined;
+let log = '';
+
+after(async () => {
+  if (serve?.kill()) await once(serve, 'exit');
+  await Promise.all([cluster.stop(), store[Symbol.asyncDispose]()]);
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const run = (...args: string[]) =>
+  new Promise<CliResult>((resolve) => {
+    const child = execFile(
+      program,
+      [...main, ...args],
+      { env, cwd: folder, timeout: 180_000 },
+      (_error, stdout, stderr) => resolve({ code: child.exitCode, stdout, stderr }),
+    );
+  });
+
+async function good(...args: string[]) {
+  const { code, stdout, stderr } = await run(...args);
+  assert.equal(code, 0, `${stdout}${stderr}\n${log.slice(-3_000)}`);
+  return stdout;
+}
+
+async function refused(message: RegExp, ...args: string[]) {
+  const { code, stderr } = await run(...args);
+  assert.match(stderr, message);
+  assert.doesNotMatch(stderr, /unexpected|^\s+at /im);
+  assert.notEqual(code, 0);
+}
+
+const health = async () => (await (await fetch(`http://${addresses.health}/healthz`)).json()) as HealthReport;
+const clusterWorker = async () => (await health()).processes.find(({ name }) => name === 'cluster-prod');
+const backupStates = async () =>
+  JSON.parse(await good('etcd', 'backups', 'prod', '--json')).backups.map(({ state }) => state);
+
+const ATTACH = [
+  'etcd',
+  'attach',
+  'prod',
+  `--store=s3://${BUCKET}`,
+  `--store-endpoint=${store.endpoint}`,
+  `--endpoints=${etcd.endpoints.join()}`,
+  `--cacert=${etcd.caFile}`,
+  `--cert=${etcd.certFile}`,
+  `--key=${etcd.keyFile}`,
+];
+const RESTORE = ['etcd', 'restore', 'prod', 'latest', '--namespace=shop', '--yes'];
+
+test('bad input is refused, and no context is written', async () => {
+  await refused(/reserved for zones/, ...ATTACH.with(2, 'zone03'));
+  await refused(/without a folder/, ...ATTACH, '--store=s3://bucket/folder');
+  await refused(/Cannot use the kubeconfig/, ...ATTACH, `--kubeconfig=${etcd.keyFile}`);
+  await refused(/Cannot use bucket "missing"/, ...ATTACH, '--store=s3://missing');
+  assert.ok(!existsSync(join(home, 'contexts')));
+});
+
+test('attaching needs no Temporal, and the plan warns until the snapshots are encrypted', async () => {
+  await kubectl('create', 'namespace', 'shop');
+  await kubectl('-n', 'shop', 'create', 'secret', 'generic', 'db', '--from-literal=password=correct-horse');
+  await kubectl('-n', 'shop', 'create', 'configmap', 'look', '--from-literal=colour=green');
+  await kubectl('-n', 'shop', 'create', 'deployment', 'web', '--image=web');
+
+  assert.match(await good(...ATTACH), /etcd 3\.5\..*no kubeconfig/);
+  appendFileSync(
+    join(home, 'contexts/backups.yaml'),
+    `temporal: { address: "${addresses.temporal}", namespace: default, embedded: true }\n`,
+  );
+  assert.match(await good('etcd', 'backup', 'prod', '--plan'), /Secrets are stored readable/);
+  await refused(/it has no kubeconfig/, ...RESTORE);
+
+  writeFileSync(join(folder, 'backup.key'), snapshotKey);
+  await good(
+    'etcd',
+    'attach',
+    'prod',
+    '--key-file=backup.key',
+    `--kubeconfig=${cluster.kubeconfig}`,
+    `--encryption-config=${cluster.encryptionConfigFile}`,
+  );
+  assert.doesNotMatch(await good('etcd', 'backup', 'prod', '--plan'), /readable/);
+});
+
+test("another cluster cannot take an attached cluster's name", async () => {
+  const record = await store.get('attached/prod.json');
+  await store.put('attached/prod.json', JSON.stringify({ ...JSON.parse(record), uid: 'another' }));
+  await refused(/another cluster is attached/, ...ATTACH).finally(() =>
+    store.put('attached/prod.json', record),
+  );
+});
+
+test('a scheduled backup is proven although its Temporal worker is killed, and writes nothing', async () => {
+  const flags = [
+    `--health=${addresses.health}`,
+    `--metrics=${addresses.metrics}`,
+    `--worker-metrics=${addresses.workerMetrics}`,
+  ];
+  assert.ok(existsSync(join(home, 'contexts/backups.yaml')));
+  serve = spawn(program, [...main, 'serve', ...flags], { env, cwd: folder });
+  serve.stderr?.on('data', (text) => (log += text));
+  await until('serve is healthy', 120, async () => (await health()).healthy).catch(() => assert.fail(log));
+  assert.equal((await health()).credentials, 'valid');
+  const { pid } = await clusterWorker();
+
+  // A cron time that is half a day away keeps a second run out of this test.
+  await good('etcd', 'backup', 'prod', `--cron=0 ${(new Date().getUTCHours() + 12) % 24} * * *`);
+  const killed = until('the proof starts', 60, async () => readdirSync(scratch).length > 0, 5).then(() =>
+    process.kill(pid, 'SIGKILL'),
+  );
+  await Promise.all([good('schedule', 'trigger', 'backup-prod'), killed]);
+
+  assert.deepEqual(await backupStates(), ['proven']);
+  assert.equal((await clusterWorker()).restarts, 1);
+  assert.deepEqual(readdirSync(scratch), []);
+  assert.doesNotMatch((await withEtcdVoters(etcd, (client) => client.getAll().keys())).join(), /zonewright/);
+  assert.doesNotMatch(log, /defragment/);
+});
+
+test('a deleted namespace is restored, after a safety backup of what it overwrites', async () => {
+  await kubectl('delete', 'namespace', 'shop');
+  assert.match(await good(...RESTORE), /4 created, 0 overwritten/);
+  assert.equal(
+    atob(await kubectl('-n', 'shop', 'get', 'secret', 'db', '-o=jsonpath={.data.password}')),
+    'correct-horse',
+  );
+
+  await kubectl('-n', 'shop', 'patch', 'configmap', 'look', '-p', '{"data":{"colour":"red"}}');
+  assert.match(await good(...RESTORE), /0 created, 1 overwritten/);
+  assert.equal(
+    await kubectl('-n', 'shop', 'get', 'configmap', 'look', '-o=jsonpath={.data.colour}'),
+    'green',
+  );
+  assert.deepEqual(await backupStates(), ['proven', 'proven']);
+});
+
+test("no key or Secret reaches the bucket or Temporal's database", () => {
+  const secrets = [
+    'correct-horse',
+    btoa('correct-horse'),
+    apiServerKey,
+    snapshotKey,
+    readFileSync(etcd.keyFile, 'utf8').split('\n')[2],
+  ];
+  const args = ['-rlF', ...secrets.flatMap((one) => ['-e', one]), store.bucketFolder, home];
+  assert.throws(() => execFileSync('grep', args), { status: 1 });
+});
+
+test('detaching stops the schedule and the worker, and keeps the backups', async () => {
+  assert.match(await good('etcd', 'detach', 'prod', '--yes'), /deleted schedule backup-prod/);
+  await until('the worker stops', 30, async () => (await clusterWorker()) === undefined);
+  await good('etcd', 'download', 'prod', 'latest', 'snapshot.db', '--key-file=backup.key');
+  assert.ok(readFileSync(join(folder, 'snapshot.db')).includes('correct-horse'));
+  await refused(/it is detached/, 'etcd', 'backup', 'prod');
+  assert.deepEqual(await backupStates(), ['proven', 'proven']);
+});

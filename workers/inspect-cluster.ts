@@ -1,0 +1,49 @@
+/** The checks of `etcd attach`. They use every file and tool as the cluster's Temporal worker will, but in the CLI's process. */
+import { readEtcdFacts } from '../activities/attached/etcd-facts.ts';
+import { connectWithKubeconfig, kubeconfigRefusal } from '../activities/attached/kubeconfig.ts';
+import { withScratchFolder } from '../activities/etcd/scratch.ts';
+import { readEncryptionConfiguration } from '../activities/snapshot/encryption-configuration.ts';
+import { assertEtcdUsable } from '../connections/backups/etcd-check.ts';
+import { readSnapshotKeys } from '../connections/backups/snapshot-keys.ts';
+import { ClientError } from '../connections/errors.ts';
+import type { InspectCluster } from '../domain/attached-cluster.ts';
+import { DAY } from '../domain/durations.ts';
+import { createProgressEstimator, obtainAllTools } from '../toolchain/index.ts';
+import { executablesOnPath } from '../toolchain/on-path.ts';
+
+export const inspectCluster: InspectCluster = async (
+  { etcd, kubeconfig, encryptionConfig, snapshotKeyFile, scratchFolder },
+  report,
+) => {
+  if (executablesOnPath('setpriv').length === 0)
+    throw new ClientError('usage', 'Cannot prove backups on this machine: "setpriv" is not on PATH', {
+      expectation: 'Linux with util-linux',
+    });
+  if (snapshotKeyFile !== undefined) await readSnapshotKeys(snapshotKeyFile);
+  if (encryptionConfig !== undefined) await readEncryptionConfiguration(encryptionConfig, report);
+  const { expiresAt, unreachable } = await assertEtcdUsable(etcd);
+  const { secrets, ...facts } = await readEtcdFacts(etcd);
+  const api = await withScratchFolder(
+    { folder: scratchFolder },
+    async (workDir) => kubeconfig && connectWithKubeconfig(kubeconfig, workDir),
+  );
+  if (kubeconfig && facts.uid !== undefined && api?.uid !== facts.uid)
+    throw kubeconfigRefusal(
+      kubeconfig.file,
+      `its context "${api?.context}" is not the cluster of etcd at ${etcd.endpoints.join(', ')}`,
+    );
+  await obtainAllTools(['etcd', 'etcdutl'], {
+    onProgress: createProgressEstimator((line) => report(`tools: ${line}`)),
+  });
+  const warnings = unreachable.map((line) => `cannot connect to ${line}`);
+  if (expiresAt.getTime() - Date.now() < 30 * DAY)
+    warnings.push(`the certificate "${etcd.certFile}" expires at ${expiresAt.toISOString()}`);
+  if (secrets.encrypted > 0 && encryptionConfig === undefined)
+    warnings.push('the API server encrypts Secrets, so restoring a namespace needs --encryption-config');
+  const secretsEncrypted = secrets.encrypted > 0 && secrets.readable === 0;
+  return {
+    facts: { ...facts, kubernetesVersion: api?.version, secretsEncrypted },
+    kubeconfig: kubeconfig && { ...kubeconfig, context: api?.context },
+    warnings,
+  };
+};
