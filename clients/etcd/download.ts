@@ -12,6 +12,7 @@ import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
 import { chooseBackup, findZoneOfBackups, listBackups } from '../../planning/etcd/backups.ts';
+import { readAttachment } from '../../connections/attachments.ts';
 
 export interface DownloadOptions {
   readonly keyFile?: string | undefined;
@@ -48,7 +49,8 @@ export async function downloadBackupToFile(request: DownloadRequest): Promise<Do
     throw new ClientError('usage', 'Cannot use --store-endpoint without --store');
   const context = loadContext();
   const zone = isAttachedClusterName(name) ? name : await findZoneOfBackups(name, context);
-  return withAws(context, ({ s3 }) => save(s3, context.store.bucket, { ...request, name: zone }));
+  const keyFile = request.keyFile ?? readAttachment(context.name, zone)?.snapshotKeyFile;
+  return withAws(context, ({ s3 }) => save(s3, context.store.bucket, { ...request, name: zone, keyFile }));
 }
 
 async function saveWithoutContext(store: string, request: DownloadRequest): Promise<DownloadedBackup> {

@@ -12,7 +12,7 @@ export const GATE_FILES = {
     'test/activities/hostile.test.ts': 0.6,
     'test/activities/load-balancer.test.ts': 0.3,
     'test/activities/worker-policies.test.ts': 0.5,
-    'test/activities/read-only-backup.test.ts': 0.9,
+    'test/activities/read-only-backup.test.ts': 1.1,
     'test/activities/replica.test.ts': 1.4,
     'test/activities/removed-apis.test.ts': 0.3,
     'test/activities/recovery-set.test.ts': 0.9,

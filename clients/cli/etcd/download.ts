@@ -10,7 +10,10 @@ export function addDownloadCommand(etcd: CliCommand): void {
     .argument('<name>', 'name of a zone, or of a cluster that is or was attached')
     .argument('<backup>', 'backup name, a unique part of it, or "latest"')
     .argument('<file>', 'file to create')
-    .option('--key-file <file>', 'key of an encrypted backup')
+    .option(
+      '--key-file <file>',
+      'key of an encrypted backup (default: the one that the cluster is attached with)',
+    )
     .option('--store <url>', "read from s3://BUCKET, without a context (default: the context's store)")
     .option('--store-endpoint <url>', 'URL of the S3-compatible service of --store (default: AWS)')
     .description('download a backup as a plain snapshot for "etcdutl snapshot restore"')
