@@ -11,6 +11,7 @@ import {
 } from '../domain/operations.ts';
 import type { OperationRequest } from './request.ts';
 import type { PlanningOptions, RequestDependencies } from './sources.ts';
+import { assertOperationHasZones, type NamedZones } from './zones/zones-only.ts';
 
 export interface OperationModule<T extends OperationType = OperationType> {
   prepare(
@@ -48,6 +49,7 @@ export async function planOperations<T extends OperationType>(
   const tooLarge = inputLimitIssue(shortInput);
   if (tooLarge !== undefined) throw new InvalidInput(what, [tooLarge]);
   const input = parse(schema, shortInput, what) as ParsedShortInput<T>;
+  await assertOperationHasZones(sources, type, input as NamedZones);
   const planned = await (await loadOperationModule(type)).prepare(sources, input, { ...options, what });
   // In an operation id, a dot separates the workflow id from the run. Backup names contain dots, so replace them.
   return [planned].flat().map((request) => ({ ...request, id: request.id.replaceAll('.', '-') }));

@@ -8,7 +8,8 @@ import { documentOf, type CliCommandRunner } from './commands.ts';
 import { anchor, heading, NONE, page, preformatted, wrapped } from './html.ts';
 import { blockedOperationCard, operationsTable, type ListedOperation } from './operations.ts';
 import { ZoneChecks } from './zone-checks.ts';
-import { zoneCard } from './zones.ts';
+import { zoneCard, attachedClusterCard } from './zones.ts';
+import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
 
 const REFRESH_SECONDS = 15;
 /** Zone pages reload less often than other pages, because each reload queries the zone's Temporal worker. */
@@ -19,10 +20,12 @@ const MOST_OPERATIONS = 50;
 export class DashboardPages {
   readonly #run: CliCommandRunner;
   readonly #checks: ZoneChecks;
+  readonly #backups: ZoneChecks;
 
   constructor(run: CliCommandRunner) {
     this.#run = run;
     this.#checks = new ZoneChecks(run);
+    this.#backups = new ZoneChecks(run, ['etcd', 'backups']);
   }
 
   /** Renders the page for a URL path. Returns `undefined` for an unknown path. */
@@ -81,13 +84,18 @@ export class DashboardPages {
 
   async #zoneCards(): Promise<string> {
     const [output, scheduled] = await Promise.all([this.#run('zone', 'list'), this.#run('schedule', 'list')]);
-    const zones = documentOf(output, 'zones/1')?.zones;
+    const { zones, attached = [] } = documentOf(output, 'zones/1') ?? {};
     if (zones === undefined) return wrapped(output);
-    if (zones.length === 0) return NONE;
+    if (zones.length + attached.length === 0) return NONE;
     const schedules = documentOf(scheduled, 'schedules/1')?.schedules;
-    const cards = await pMap(zones, async (one) =>
-      zoneCard(one, one.state === 'active' ? await this.#checks.latest(one.zone) : undefined, schedules),
-    );
+    const cards = await Promise.all([
+      ...zones.map(async (one) =>
+        zoneCard(one, one.state === 'active' ? await this.#checks.latest(one.zone) : undefined, schedules),
+      ),
+      ...attached.map(async (one) =>
+        attachedClusterCard(one, await this.#backups.latest(one.name), schedules),
+      ),
+    ]);
     return `<div class="zones">${cards.join('\n')}</div>`;
   }
 
@@ -97,16 +105,14 @@ export class DashboardPages {
       this.#run('etcd', 'backups', '--', zone),
     ]);
     const found = documentOf(shown, 'zone/1');
+    const stored = [heading('Backups'), preformatted(backups)];
+    // An attached cluster has only backups.
+    const withoutZone =
+      isAttachedClusterName(zone) && documentOf(backups, 'backups/1') ? stored : [wrapped(shown)];
     const parts =
       found === undefined
-        ? [wrapped(shown)]
-        : [
-            drawZone(found, found),
-            heading('Status'),
-            preformatted(shown),
-            heading('Backups'),
-            preformatted(backups),
-          ];
+        ? withoutZone
+        : [drawZone(found, found), heading('Status'), preformatted(shown), ...stored];
     return page(zone, [`<h1>${escapeXml(zone)}</h1>`, ...parts], ZONE_REFRESH_SECONDS);
   }
 

@@ -1,4 +1,4 @@
-/** Caches `zone show` for the home page. Each run asks AWS and the zone's Temporal worker, which can take many seconds. */
+/** Caches a command such as `zone show` for the home page. Each run asks AWS and the zone's Temporal worker, which can take many seconds. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import pLimit from 'p-limit';
 import { MINUTE } from '../../domain/durations.ts';
@@ -17,11 +17,13 @@ const WAIT_MS = 5_000;
 
 export class ZoneChecks {
   readonly #run: CliCommandRunner;
+  readonly #command: readonly string[];
   readonly #latest = new Map<string, ZoneCheck>();
   readonly #running = new Map<string, Promise<void>>();
   readonly #limit = pLimit(4);
 
-  constructor(run: CliCommandRunner) {
+  constructor(run: CliCommandRunner, command: readonly string[] = ['zone', 'show']) {
+    this.#command = command;
     this.#run = run;
   }
 
@@ -36,11 +38,13 @@ export class ZoneChecks {
   }
 
   async #check(zone: string): Promise<void> {
-    const output = await this.#limit(() => this.#run('zone', 'show', '--', zone)).catch((error: unknown) => ({
-      document: undefined,
-      text: '',
-      said: reasonOf(error),
-    }));
+    const output = await this.#limit(() => this.#run(...this.#command, '--', zone)).catch(
+      (error: unknown) => ({
+        document: undefined,
+        text: '',
+        said: reasonOf(error),
+      }),
+    );
     this.#latest.set(zone, { output, at: new Date().toISOString() });
     this.#running.delete(zone);
   }

@@ -10,6 +10,8 @@ import type { Documents } from '../terminal/documents.ts';
 import { documentOf } from './commands.ts';
 import { badge, muted, pageLink, type Tone } from './html.ts';
 import type { ZoneCheck } from './zone-checks.ts';
+import type { AttachedCluster } from '../../domain/attached-cluster.ts';
+import { isProven } from '../../domain/etcd/catalogue.ts';
 
 type ListedZone = Documents['zones/1']['zones'][number];
 type ShownZone = Documents['zone/1'];
@@ -35,6 +37,29 @@ export function zoneCard(
 ): string {
   const statuses =
     state === 'active' ? activeZoneStatuses(check, schedules) : { State: status('neutral', state) };
+  return card(zone, promoted ? `${domain}, promoted` : domain, statuses, check);
+}
+
+/** @param check the latest run of `etcd backups`, if one has finished */
+export function attachedClusterCard(
+  { name, host, attachedAt }: AttachedCluster,
+  check: ZoneCheck | undefined,
+  schedules: readonly ScheduleSummary[] | undefined,
+): string {
+  const backups = check && documentOf(check.output, 'backups/1')?.backups;
+  const unread = check ? status('warning', 'unknown', [check.output.said]) : status('neutral', 'checking…');
+  const backup = backups
+    ? backupStatus({ zone: name, createdAt: attachedAt }, backups.find(isProven) ?? null, schedules)
+    : unread;
+  return card(name, `attached on ${host}`, { 'Proven backup': backup }, check);
+}
+
+function card(
+  zone: string,
+  subtitle: string,
+  statuses: Readonly<Record<string, Status>>,
+  check: ZoneCheck | undefined,
+): string {
   const all = Object.values(statuses);
   const tone = WORST_FIRST.find((one) => all.some((each) => each.tone === one)) ?? 'neutral';
   const rows = Object.entries(statuses).map(
@@ -42,7 +67,7 @@ export function zoneCard(
   );
   return [
     `<article class="card ${tone}">`,
-    `<div class="title"><h3>${pageLink('zones', zone)}</h3>${muted(promoted ? `${domain}, promoted` : domain)}</div>`,
+    `<div class="title"><h3>${pageLink('zones', zone)}</h3>${muted(subtitle)}</div>`,
     `<dl>${rows.join('')}</dl>`,
     problemList(all.flatMap(({ problems }) => problems)),
     check === undefined ? '' : `<p>${muted(`Checked ${formatTime(check.at)} UTC`)}</p>`,
@@ -65,7 +90,10 @@ function activeZoneStatuses(
   if (shown === undefined) return { Health: status('warning', 'unknown', [check.output.said]) };
   return {
     Health: healthStatus(shown),
-    'Proven backup': backupStatus(shown, schedules),
+    'Proven backup':
+      shown.retention === undefined
+        ? status('warning', 'unknown')
+        : backupStatus(shown, shown.backups.proven, schedules),
     Certificates: certificateStatus(shown.certificates),
   };
 }
@@ -78,9 +106,11 @@ const healthStatus = ({ health = 'unknown', problems = [], unseen }: ShownZone):
     ...unseen.map(({ what, because }) => `cannot read ${what}: ${because}`),
   ]);
 
-function backupStatus(zone: ShownZone, schedules: readonly ScheduleSummary[] | undefined): Status {
-  if (zone.retention === undefined) return status('warning', 'unknown');
-  const { proven } = zone.backups;
+function backupStatus(
+  zone: Pick<ShownZone, 'zone' | 'createdAt'>,
+  proven: ShownZone['backups']['proven'],
+  schedules: readonly ScheduleSummary[] | undefined,
+): Status {
   // An older backup belongs to an earlier zone with the same name.
   const own = proven !== null && proven.startedAt >= zone.createdAt ? [proven] : [];
   const schedule = schedules?.find(({ id }) => id === backupScheduleId(zone.zone));

@@ -1,6 +1,6 @@
 /** Read-only preflight checks of everything that an environment needs before zones are created in it. */
 import { asClientError, withAws } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { type ZonewrightContext, assertContextHasDomain } from '../../connections/contexts.ts';
 import { missingWorkerAdvice, versionsWithoutWorkers } from '../../connections/pollers.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
@@ -30,6 +30,11 @@ import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../../planning/account/quotas.
 import { temporalNamespaceIssues } from '../setup/temporal.ts';
 import { temporalTlsIssues } from '../../planning/account/temporal-identity.ts';
 import { findChosenSessionNames, sharedRolesOf } from './people.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
+import { listObjects } from '../../connections/zone-store.ts';
+import { ATTACHED_CLUSTERS_PREFIX, type AttachedCluster } from '../../domain/attached-cluster.ts';
+import { listAttachedClusters } from '../../planning/etcd/attached-clusters.ts';
+import { findClusterAccessIssues, findClusterBackupIssues } from './attached-clusters.ts';
 
 export interface DoctorIssue extends InputIssue {
   /** Name of the check that failed, e.g. `store`. */
@@ -64,6 +69,8 @@ export async function runDoctorChecks(
   context: ZonewrightContext,
   { roles, file, onWorker = false }: DoctorOptions,
 ): Promise<DoctorReport> {
+  if (file !== undefined) assertContextHasDomain(context);
+  if (isBackupOnlyContext(context)) return checkBackupOnlyContext(context);
   return withAws(context, async (aws) => {
     const temporal = runCheck(context, ['temporal', () => temporalTlsIssues(context)]);
     const namespace = checkTemporalNamespace(context);
@@ -81,15 +88,53 @@ export async function runDoctorChecks(
       ])),
       ...(await namespace),
     ];
-    return {
-      ...(caller && { caller }),
-      checks: outcomes
-        .filter(({ ran }) => ran)
-        .map(({ check, issues }) => ({ check, passed: issues.length === 0 })),
-      shortfalls: outcomes.flatMap(({ check, issues }) => issues.map((issue) => ({ check, ...issue }))),
-      skipped: outcomes.flatMap(({ check, skipped }) => skipped.map((reason) => ({ check, reason }))),
-    };
+    const hasStore = outcomes.some(
+      ({ check, issues }) =>
+        check === 'store' && !issues.some(({ path }) => path === 'store' || path === 'store.bucket'),
+    );
+    const clusters = hasStore && !onWorker ? await checkAttachedClusters(context) : [];
+    return { ...(caller && { caller }), ...reportOf([...outcomes, ...clusters]) };
   });
+}
+
+const reportOf = (outcomes: readonly Outcome[]): DoctorReport => ({
+  checks: outcomes
+    .filter(({ ran }) => ran)
+    .map(({ check, issues }) => ({ check, passed: issues.length === 0 })),
+  shortfalls: outcomes.flatMap(({ check, issues }) => issues.map((issue) => ({ check, ...issue }))),
+  skipped: outcomes.flatMap(({ check, skipped }) => skipped.map((reason) => ({ check, reason }))),
+});
+
+/** The bucket may be on any S3-compatible server, so no other AWS service is asked. */
+async function checkBackupOnlyContext(context: ZonewrightContext): Promise<DoctorReport> {
+  const list = () =>
+    withAws(context, (aws) => listObjects(aws, context.store.bucket, ATTACHED_CLUSTERS_PREFIX));
+  const [store, namespace] = await Promise.all([
+    runCheck(context, ['store', () => list().then(noIssues)]),
+    checkTemporalNamespace(context),
+  ]);
+  return reportOf([
+    store,
+    ...namespace,
+    ...(store.issues.length === 0 ? await checkAttachedClusters(context) : []),
+  ]);
+}
+
+async function checkAttachedClusters(context: ZonewrightContext): Promise<Outcome[]> {
+  let clusters: readonly AttachedCluster[] = [];
+  const list = async (): Promise<InputIssue[]> => {
+    const issues: InputIssue[] = [];
+    const onUnreadable = ({ message }: Error): void =>
+      void issues.push({ path: 'attached clusters', value: message, expected: 'a readable record' });
+    clusters = await withAws(context, (aws) => listAttachedClusters(aws, context.store.bucket, onUnreadable));
+    return issues;
+  };
+  const listing = await runCheck(context, ['attached clusters', list], true);
+  const outcomes = clusters.flatMap((one) => [
+    runCheck(context, [`access to ${one.name}`, (skip) => findClusterAccessIssues(context, one, skip)]),
+    runCheck(context, [`backups of ${one.name}`, () => findClusterBackupIssues(context, one)]),
+  ]);
+  return [...(listing.ran && listing.issues.length === 0 ? [] : [listing]), ...(await Promise.all(outcomes))];
 }
 
 function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: string | undefined): Check[] {

@@ -3,9 +3,8 @@ import { Gauge, Registry } from 'prom-client';
 import { withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listBackups } from '../../planning/etcd/backups.ts';
-import { listZoneManifests } from '../../planning/zones/manifests.ts';
+import { listMonitoredClusters, type MonitoredCluster } from '../zones/monitored.ts';
 
 /** How long to cache the metrics. Backups are typically hourly, and a refresh reads every retained backup's record. */
 const REFRESH_MS = 5 * 60_000;
@@ -32,7 +31,7 @@ export class BackupMetrics {
     this.#context = context;
   }
 
-  /** The active zones as of the last refresh. */
+  /** The active zones and attached clusters as of the last refresh. */
   get zones(): readonly string[] {
     return this.#zones;
   }
@@ -43,7 +42,7 @@ export class BackupMetrics {
     const { bucket } = this.#context.store;
     const found = await withServerAws(this.#context, async (aws) => {
       // An unreadable manifest fails the collector: skipping the zone would silence its backup alerts.
-      const zones = (await listZoneManifests(aws, bucket)).filter(({ state }) => state === 'active');
+      const zones = await listMonitoredClusters(aws, bucket);
       return Promise.all(
         zones.map(async (zone) => ({ zone, backups: await listBackups(aws, bucket, zone.zone) })),
       );
@@ -54,7 +53,7 @@ export class BackupMetrics {
     for (const { zone, backups } of found) this.#show(zone, backups);
   }
 
-  #show({ zone, createdAt }: ZoneManifest, backups: readonly Backup[]): void {
+  #show({ zone, createdAt }: MonitoredCluster, backups: readonly Backup[]): void {
     // Backups of an earlier zone with the same name cannot restore this zone.
     const own = backups.filter(({ claim }) => claim?.zoneCreatedAt === createdAt);
     const takenAt = (backup: Backup | undefined) => Date.parse(backup?.startedAt ?? createdAt) / 1_000;

@@ -12,7 +12,6 @@ import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { checkTaskQueues, type QueueStatus } from '../operations/queues.ts';
-import { listZoneManifests } from '../../planning/zones/manifests.ts';
 import type { NotificationEvent, Notification } from './notification.ts';
 import {
   pruneOutbox,
@@ -28,6 +27,7 @@ import {
 import { sendNotification } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
 import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
+import { listMonitoredClusters } from '../zones/monitored.ts';
 
 const POLL_MS = 5_000;
 /** Limit for listing operations. It is higher than any environment is expected to reach. */
@@ -115,10 +115,10 @@ export class Notifier {
 
   async #unserved(): Promise<DetectedEvent[]> {
     const { session, aws } = this.#options;
-    const manifests = await listZoneManifests(aws, session.context.store.bucket, ({ message }) =>
+    const clusters = await listMonitoredClusters(aws, session.context.store.bucket, ({ message }) =>
       this.#options.log(message),
     );
-    const zones = manifests.filter(({ state }) => state === 'active').map(({ zone }) => zone);
+    const zones = clusters.map(({ zone }) => zone);
     return (await checkTaskQueues(session.client, zones)).flatMap((one) => queueEvent(one) ?? []);
   }
 

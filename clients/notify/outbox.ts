@@ -97,7 +97,7 @@ export function claimDueDeliveries(
 
 /** Whether a receiver's filters match a notification. Successful scheduled operations are routine and never match. */
 function subscribesTo(
-  { events, zones, types }: NotificationReceiver,
+  { events, zones, clusters, types }: NotificationReceiver,
   { event, zone = '', operation }: Notification,
 ): boolean {
   // An automatic restore loses writes, so receivers of failures learn about it even if it succeeds.
@@ -105,7 +105,8 @@ function subscribesTo(
     event === 'done' && operation?.type === 'EtcdRestore' && isStartedByZoneWatch(operation.actor ?? '');
   if (event === 'test' || !(events.includes(event) || (isLoss && events.includes('failed')))) return false;
   if (event === 'done' && operation?.actor?.startsWith('schedule:') === true) return false;
-  return (zones?.includes(zone) ?? true) && (types?.includes(operation?.type ?? '') ?? true);
+  const names = [...(zones ?? []), ...(clusters ?? [])];
+  return (names.length === 0 || names.includes(zone)) && (types?.includes(operation?.type ?? '') ?? true);
 }
 
 function isQuiet({ quietHours }: NotificationReceiver, now: number): boolean {

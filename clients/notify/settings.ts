@@ -7,6 +7,7 @@ import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { readSecretFromEnv, type ProcessEnvironment } from '../secret.ts';
 import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { NOTIFICATION_EVENTS } from './notification.ts';
+import { attachedClusterNameSchema } from '../../domain/attached-cluster.ts';
 
 const time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time of day, e.g. "22:00"');
 
@@ -58,7 +59,12 @@ const receiver = z
       .array(zoneNameSchema)
       .min(1)
       .exactOptional()
-      .meta({ description: 'Send only events of these zones.' }),
+      .meta({ description: 'Send only events of these zones, and of "clusters".' }),
+    clusters: z
+      .array(attachedClusterNameSchema)
+      .min(1)
+      .exactOptional()
+      .meta({ description: 'Send only events of these attached clusters, and of "zones".' }),
     types: z
       .array(z.enum(Object.keys(operations)))
       .min(1)

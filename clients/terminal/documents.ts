@@ -49,6 +49,7 @@ import type { AutoReplaceState } from '../../planning/zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { DownloadedBackup } from '../etcd/download.ts';
 import type { AttachResult } from '../etcd/attach.ts';
+import type { AttachedCluster } from '../../domain/attached-cluster.ts';
 
 export interface Documents {
   /** Any command that fails before it has a result. */
@@ -106,6 +107,8 @@ export interface Documents {
       /** Whether the environment's DNS records point at this zone. */
       readonly promoted: boolean;
     })[];
+    /** The attached clusters; absent if there are none. */
+    readonly attached?: readonly AttachedCluster[];
   };
   /** `zone show`: the zone's manifest and current status. */
   'zone/1': Omit<ZoneManifest, 'format'> & ZoneOverview;

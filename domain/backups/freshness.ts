@@ -5,6 +5,7 @@ import { cadenceText, type Cadence, type StoredSchedule } from '../schedules.ts'
 import type { ZoneManifest } from '../zone/state/manifest.ts';
 import { CLOCK_TOLERANCE_MS } from '../etcd/backup-times.ts';
 import type { RetentionCandidate } from '../etcd/retention.ts';
+import { isAttachedClusterName } from '../attached-cluster.ts';
 
 /** Returns a warning if backups are not scheduled, are paused, or are overdue. @param now milliseconds since the epoch */
 export function backupWarnings(
@@ -13,10 +14,10 @@ export function backupWarnings(
   backups: readonly RetentionCandidate[],
   now: number,
 ): string[] {
+  const isAttached = isAttachedClusterName(zone);
+  const inFile = isAttached ? '' : 'add "backups" to its zone file, or ';
   if (schedule === undefined)
-    return [
-      `${zone} has no backup schedule; add "backups" to its zone file, or run "zonewright etcd backup ${zone} --every 1h"`,
-    ];
+    return [`${zone} has no backup schedule; ${inFile}run "zonewright etcd backup ${zone} --every 1h"`];
   const { id, paused } = schedule;
   const created = Date.parse(createdAt);
   // Older backups belong to an earlier zone with the same name.
@@ -28,7 +29,7 @@ export function backupWarnings(
   const age = formatDuration(now - since);
   const overdue =
     proven.length === 0
-      ? `${zone} was created ${age} ago and has no proven backup`
+      ? `${zone} was ${isAttached ? 'attached' : 'created'} ${age} ago and has no proven backup`
       : `the newest proven backup of ${zone} is ${age} old`;
   return [
     ...(paused ? [`schedule ${id} is paused; run "zonewright schedule resume ${id}"`] : []),

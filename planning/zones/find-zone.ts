@@ -3,6 +3,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { listManifestsToFindZone } from './manifests.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
 
 /**
  * Finds a zone's manifest by zone name or domain.
@@ -16,6 +17,10 @@ export async function findZone(
   const manifests = await withAws(context, (aws) => listManifestsToFindZone(aws, context.store.bucket, zone));
   const found = manifests.find((one) => one.zone === zone || one.domain === zone);
   if (found !== undefined) return found;
+  if (isBackupOnlyContext(context))
+    throw new ClientError('usage', `Cannot find cluster "${zone}" in context "${context.name}"`, {
+      expectation: 'one that "zonewright zone list" shows',
+    });
   const known = manifests.filter(({ state }) => state !== 'destroyed').map((one) => one.zone);
   throw new ClientError('usage', `Cannot find zone "${zone}" in "${context.environment.domain}"`, {
     expectation: known.length > 0 ? `one of ${known.join(', ')}` : 'a zone that exists; there is none yet',

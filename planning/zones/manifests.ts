@@ -3,6 +3,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { listFolders, readDocument } from '../../connections/zone-store.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { refuseAttachedCluster } from './zones-only.ts';
 
 /** Reads the manifest of a zone, e.g. `zone03`. Returns undefined if the zone never existed. */
 export const readZoneManifest = (
@@ -35,12 +36,14 @@ export async function listZoneManifests(
  *
  * @param zone name or domain
  * @throws {InvalidInput} if the manifest of this zone is unreadable
+ * @throws {ClientError} if the name is an attached cluster's
  */
 export async function listManifestsToFindZone(
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
   zone: string,
 ): Promise<ZoneManifest[]> {
+  await refuseAttachedCluster(aws, bucket, zone);
   const key = manifestKey(zone.split('.')[0] ?? zone);
   return listZoneManifests(aws, bucket, (error) => {
     if (error.message.includes(`"${bucket}/${key}"`)) throw error;

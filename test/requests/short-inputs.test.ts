@@ -10,7 +10,10 @@ import {
   parseHandWrittenInput,
 } from '../../domain/operations/hand-written-inputs.ts';
 
-const sources = { context: {}, temporal: () => assert.fail('connected') } as unknown as RequestDependencies;
+const sources = {
+  context: { environment: { domain: 'example.com' } },
+  temporal: () => assert.fail('connected'),
+} as unknown as RequestDependencies;
 const zone = 'zone03';
 const web = { zone, service: 'web' };
 

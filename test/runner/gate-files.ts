@@ -45,6 +45,7 @@ export const GATE_FILES = {
     'test/cli/approvals.test.ts': 2.9,
     'test/cli/cloud.test.ts': 1.1,
     'test/cli/dashboard.test.ts': 1.1,
+    'test/attached/front-ends.test.ts': 0.7,
     'test/cli/doctor.test.ts': 0.7,
     'test/cli/login.test.ts': 1.3,
     'test/cli/metrics.test.ts': 0.5,

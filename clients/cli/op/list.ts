@@ -63,7 +63,7 @@ export function addOpListCommands(op: CliCommand): void {
 
 const withFilter = (command: CliCommand): CliCommand =>
   command
-    .option('--zone <zone>', 'only operations on this zone')
+    .option('--zone <zone>', 'only operations on this zone or attached cluster')
     .option('--type <type>', 'only operations of this type, e.g. CreateZone')
     .option('--actor <actor>', 'only operations started by this user or schedule')
     .addOption(new Option('--outcome <outcome>', 'only operations with this outcome').choices(OUTCOMES))
@@ -149,11 +149,21 @@ async function checkZoneName(output: Output, zone: string | undefined): Promise<
   const { zoneNameSchema } = await import('../../../domain/zone/spec/zone-names.ts');
   const [issue] = zoneNameSchema.safeParse(zone).error?.issues ?? [];
   if (issue === undefined) return;
-  if (!issue.message.includes('did you mean'))
-    return output.progress(`warning: no zone can be called "${zone}"; expected ${issue.message}`);
-  throw new ClientError('usage', `Cannot list operations of zone "${zone}"`, {
-    expectation: issue.message,
-  });
+  if (issue.message.includes('did you mean'))
+    throw new ClientError('usage', `Cannot list operations of zone "${zone}"`, {
+      expectation: issue.message,
+    });
+  if (!(await hasOperations(zone)))
+    output.progress(
+      `warning: no zone can be called "${zone}", and no attached cluster of that name has a recent operation`,
+    );
+}
+
+/** Recognizes an attached cluster by its operations, because listing must work without the zone store. */
+async function hasOperations(zone: string): Promise<boolean> {
+  const { listOperations } = await import('../../../planning/runs/operations.ts');
+  const found = await withTemporal(({ client }) => listOperations(client, { zone, all: true, limit: 1 }));
+  return found.length > 0;
 }
 
 /** @throws {ClientError} if the type is unknown, because an empty list would hide the typo */

@@ -191,12 +191,19 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
     const { withAws } = await import('../../../connections/aws.ts');
     const { loadContext } = await import('../../../connections/contexts.ts');
     const { listZoneManifests } = await import('../../../planning/zones/manifests.ts');
+    const { listAttachedClusters } = await import('../../../planning/etcd/attached-clusters.ts');
     const context = loadContext();
     // A warning would garble the shell's completion.
-    const manifests = await withAws(context, (aws) =>
-      listZoneManifests(aws, context.store.bucket, () => undefined),
+    const [manifests, clusters] = await withAws(context, (aws) =>
+      Promise.all([
+        listZoneManifests(aws, context.store.bucket, () => undefined),
+        listAttachedClusters(aws, context.store.bucket, () => undefined),
+      ]),
     );
-    return manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
+    return manifests
+      .filter(({ state }) => state !== 'destroyed')
+      .map(({ zone }) => zone)
+      .concat(clusters.map(({ name }) => name));
   },
   node: async ({ zone = '' }) => {
     const { findZone } = await import('../../../planning/zones/find-zone.ts');

@@ -80,7 +80,7 @@ export function addZoneCommands(program: CliCommand): void {
   zone
     .command('list')
     .option('--all', 'include destroyed zones')
-    .description("list the environment's zones")
+    .description("list the environment's zones and attached clusters")
     .example('zone list')
     .action(
       commandAction(async (output, options: { all?: boolean }) =>

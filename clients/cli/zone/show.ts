@@ -10,6 +10,9 @@ import { warnUnreadableDocument } from '../../unreadable.ts';
 import { readEnvironmentRecord } from '../../../planning/zones/environment.ts';
 import { findZone } from '../../../planning/zones/find-zone.ts';
 import { listZoneManifests } from '../../../planning/zones/manifests.ts';
+import { listAttachedClusters } from '../../../planning/etcd/attached-clusters.ts';
+import type { AttachedCluster } from '../../../domain/attached-cluster.ts';
+import { isBackupOnlyContext } from '../../../domain/context.ts';
 
 export interface ZoneShowOptions {
   readonly parts?: boolean;
@@ -37,8 +40,12 @@ export async function printZone(
 export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
   const context = loadContext();
   const { bucket } = context.store;
-  const [manifests, record] = await withAws(context, (aws) =>
-    Promise.all([listZoneManifests(aws, bucket, warnUnreadableDocument), readEnvironmentRecord(aws, bucket)]),
+  const [manifests, record, attached] = await withAws(context, (aws) =>
+    Promise.all([
+      listZoneManifests(aws, bucket, warnUnreadableDocument),
+      readEnvironmentRecord(aws, bucket),
+      listAttachedClusters(aws, bucket, warnUnreadableDocument),
+    ]),
   );
   const zones = manifests
     .filter(({ state }) => all === true || state !== 'destroyed')
@@ -56,11 +63,29 @@ export async function listZones(output: Output, { all }: { all?: boolean }): Pro
     updatedAt.slice(0, 19),
   ]);
   const head = ['zone', 'domain', 'state', 'image', 'resources', 'changed (UTC)'];
+  const tables = [
+    ...(rows.length > 0 ? [formatTable(head, rows)] : []),
+    ...(attached.length > 0 ? [attachedTable(attached)] : []),
+  ];
   output.result(
-    { format: 'zones/1', zones },
-    rows.length > 0 ? formatTable(head, rows) : 'No zones; create one with "zonewright zone create"',
+    { format: 'zones/1', zones, ...(attached.length > 0 && { attached }) },
+    tables.join('\n\n') || (isBackupOnlyContext(context) ? NO_CLUSTERS : NO_ZONES),
   );
 }
+
+const NO_ZONES = 'No zones; create one with "zonewright zone create"';
+const NO_CLUSTERS = 'No clusters; attach one with "zonewright etcd attach"';
+
+const attachedTable = (clusters: readonly AttachedCluster[]): string =>
+  formatTable(
+    ['attached cluster', 'host', 'snapshots', 'attached (UTC)'],
+    clusters.map(({ name, host, snapshotsEncrypted, attachedAt }) => [
+      name,
+      host,
+      snapshotsEncrypted ? 'encrypted' : 'not encrypted',
+      attachedAt.slice(0, 19),
+    ]),
+  );
 
 const promotionText = (promoted: boolean, share: number | undefined): string[] =>
   share === undefined ? (promoted ? ['promoted'] : []) : [`promoted for ${share} %`];
