@@ -2,26 +2,15 @@
  * Gives a bake its rights through the role that all builders share. EC2 refuses a new instance profile for some
  * seconds, whereas a new policy takes effect while the builder boots.
  */
-import {
-  DeleteRolePolicyCommand,
-  GetInstanceProfileCommand,
-  GetRoleCommand,
-  ListRolePoliciesCommand,
-  PutRolePolicyCommand,
-  type IAMClient,
-} from '@aws-sdk/client-iam';
-import { BUILDER_POLICY_STEP, builderRoleName } from '../../domain/resources/builder-policy.ts';
+import { DeleteRolePolicyCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
+import { BUILDER_POLICY_STEP } from '../../domain/resources/builder-policy.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { TAG_PREFIX, type Owner } from '../../domain/resources/resource.ts';
+import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
+import { ignoreNotFound } from '../cloud/aws/errors.ts';
 import { isInSweepScope, toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
-import type { RoleSettings } from './role-handlers.ts';
-
-export type BakeOwner = Pick<Owner, 'environment' | 'operation'>;
-
-const policyName = ({ environment, operation }: BakeOwner): string => `${environment},${operation}`;
+import { listPolicies, policyName, roleNameOf } from '../cloud/aws/builder-role.ts';
 
 function tagsOfName(name: string): Record<string, string> {
   const [environment = '', ...operation] = name.split(',');
@@ -30,36 +19,6 @@ function tagsOfName(name: string): Record<string, string> {
     [`${TAG_PREFIX}operation`]: operation.join(','),
     [`${TAG_PREFIX}step`]: BUILDER_POLICY_STEP,
   };
-}
-
-const roleNameOf = async (iam: IAMClient): Promise<string> => builderRoleName(await iam.config.region());
-
-/** Returns `undefined` if the account has no role for builders. A worker may then not list its policies either. */
-async function listPolicies(iam: IAMClient, abortSignal: AbortSignal): Promise<string[] | undefined> {
-  const RoleName = await roleNameOf(iam);
-  const profile = new GetInstanceProfileCommand({ InstanceProfileName: RoleName });
-  const found = await undefinedIfNotFound(iam.send(profile, { abortSignal }));
-  if (found?.InstanceProfile?.Roles?.[0]?.RoleName !== RoleName) return undefined;
-  return (await iam.send(new ListRolePoliciesCommand({ RoleName }), { abortSignal })).PolicyNames ?? [];
-}
-
-/** The inline policies of a role share 10,240 characters, which is room for twice as many. */
-const MAX_POLICIES = 5;
-
-/** Returns the builders' instance profile, or `undefined` if this bake needs a role of its own. */
-export async function findBuilderProfile(
-  iam: IAMClient,
-  { permissionsBoundary }: RoleSettings,
-  owner: BakeOwner,
-  abortSignal: AbortSignal,
-): Promise<string | undefined> {
-  if (!/^[\w+=,.@-]{1,128}$/.test(policyName(owner))) return undefined;
-  const policies = await listPolicies(iam, abortSignal);
-  if (policies === undefined || policies.length >= MAX_POLICIES) return undefined;
-  const RoleName = await roleNameOf(iam);
-  const { Role } = await iam.send(new GetRoleCommand({ RoleName }), { abortSignal });
-  // Another boundary may not cover this environment's bucket.
-  return Role?.PermissionsBoundary?.PermissionsBoundaryArn === permissionsBoundary ? RoleName : undefined;
 }
 
 export const builderPolicyHandler = ({

@@ -5,16 +5,16 @@ import { collectPages } from '../../domain/pagination.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { requireAwsResponseField } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { findBuilderProfile, type BakeOwner } from '../iam/builder-policy-handler.ts';
-import type { RoleSettings } from '../iam/role-handlers.ts';
+import { findBuilderProfile, type BakeOwner } from '../cloud/aws/builder-role.ts';
+import type { ActivitySettings } from '../settings.ts';
 
 export const imageQueries = (
   { ec2, iam }: Pick<WorkerAwsClients, 'ec2' | 'iam'>,
-  settings: RoleSettings = {},
+  { permissionsBoundary }: Pick<ActivitySettings, 'permissionsBoundary'> = {},
 ) => ({
   /** Returns the instance profile that builders share, or `undefined` if this bake needs one of its own. */
   'bake.profile': asActivity("find the builders' instance profile", (owner: BakeOwner) =>
-    findBuilderProfile(iam, settings, owner, Context.current().cancellationSignal),
+    findBuilderProfile(iam, permissionsBoundary, owner, Context.current().cancellationSignal),
   ),
 
   /** Returns the account's newest image that was verified with this digest, or `undefined` if there is none. */

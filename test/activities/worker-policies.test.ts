@@ -46,7 +46,8 @@ import {
   type HandlerRunner,
 } from './run-handler.ts';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { builderPolicyHandler, findBuilderProfile } from '../../activities/iam/builder-policy-handler.ts';
+import { builderPolicyHandler } from '../../activities/iam/builder-policy-handler.ts';
+import { findBuilderProfile } from '../../activities/cloud/aws/builder-role.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';
@@ -115,7 +116,7 @@ test("builders share a role, but only a bake's own machines have its rights, and
   const owner = uniqueOwner('access/policy');
   const { signal } = new AbortController();
   const profileFor = (bake, permissionsBoundary = permissionsBoundaryArn(place)) =>
-    findBuilderProfile(workers.aws.iam, { permissionsBoundary }, bake, signal);
+    findBuilderProfile(workers.aws.iam, permissionsBoundary, bake, signal);
   assert.equal(await profileFor(owner), undefined);
   await createBuilderRole({ region: REGION, endpoint: cloud.front.url, credentials: ADMIN }, place);
   const profile = await profileFor(owner);
