@@ -165,18 +165,27 @@ test('a scheduled backup is proven although its Temporal worker is killed, and w
   assert.equal((await health()).credentials, 'valid');
   const { pid } = await clusterWorker();
 
-  // A cron time that is half a day away keeps a second run out of this test.
-  await good('etcd', 'backup', 'prod', `--cron=0 ${(new Date().getUTCHours() + 12) % 24} * * *`);
-  const killed = until('the proof starts', 60, async () => readdirSync(scratch).length > 0, 5).then(() =>
-    process.kill(pid, 'SIGKILL'),
-  );
-  await Promise.all([good('schedule', 'trigger', 'backup-prod'), killed]);
+  // A daily time keeps a second run out of this test.
+  const due = new Date(Date.now() + 80_000);
+  await good('etcd', 'backup', 'prod', `--cron=${due.getUTCMinutes()} ${due.getUTCHours()} * * *`);
+  await until('the proof starts', 180, async () => readdirSync(scratch).length > 0, 5);
+  process.kill(pid, 'SIGKILL');
+  await until('the proof ends', 180, async () => (await backupStates()).includes('proven'), 3_000);
 
   assert.deepEqual(await backupStates(), ['proven']);
   assert.equal((await clusterWorker()).restarts, 1);
   assert.deepEqual(readdirSync(scratch), []);
   assert.doesNotMatch((await withEtcdVoters(etcd, (client) => client.getAll().keys())).join(), /zonewright/);
   assert.doesNotMatch(log, /defragment/);
+});
+
+test('a backup can be proven again, and opened', async () => {
+  await good('etcd', 'prove', 'prod', 'latest', '--yes');
+  const keys = ['--key-file=backup.key', `--encryption-config=${cluster.encryptionConfigFile}`];
+  assert.match(
+    await good('etcd', 'open', 'latest', '--zone=prod', ...keys, '--export=shop'),
+    /colour: green/,
+  );
 });
 
 test('a deleted namespace is restored, after a safety backup of what it overwrites', async () => {
