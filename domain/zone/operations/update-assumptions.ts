@@ -6,7 +6,7 @@ import type { UpdatePlan } from './update.ts';
 
 /**
  * Hashes what the rest of an update's plan relies on, by a description for the user. It leaves out the machines that the
- * update is done with, so that their repair does not end it.
+ * update is done with, but a replacement still ends the update if it takes a slot that the plan needs.
  *
  * @param done the number of finished machine changes
  */
