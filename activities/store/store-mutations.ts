@@ -1,11 +1,13 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
+import type { Fence } from '../../domain/lock/fence.ts';
 import { operationFolder, storeKeyOfTextPage, type TextPageId } from '../../domain/store/operation-text.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { storePrefixesWrittenByMachines } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { assertFencingTokenIsCurrent, createFencingTokenReader } from '../cloud/fences.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { deletePrefixes, putObject, putS3DocumentIfAbsent } from '../cloud/store/objects.ts';
@@ -31,6 +33,8 @@ export interface WriteOperationRecordInput {
   readonly stepPages?: number;
   /** Number of the record within the operation. Default: the first unused number. */
   readonly number?: number;
+  /** The operation's fencing token. If it is outdated, the operation may only write its first record. */
+  readonly fence?: Fence;
 }
 
 /** Activities that write operation data to the zone store and delete machine data from it. */
@@ -74,9 +78,12 @@ export const storeMutations = (
     await putObject(s3, name, text, undefined, { signal, metadata: FORMAT_METADATA });
   }),
 
-  /** Writes an operation's record. Records are immutable, so a second, different record gets the next number. */
+  /**
+   * Writes an operation's record. Records are immutable, so a second, different record gets the next number. Readers take
+   * the latest, so an operation that a restored Temporal database has revived must not add one.
+   */
   'record.write': asActivity('write the operation record', async (record: WriteOperationRecordInput) => {
-    const { operation, number, stepPages = 0 } = record;
+    const { operation, number, fence, stepPages = 0 } = record;
     const { cancellationSignal } = Context.current();
     const text = { operation, of: 'steps' };
     const steps =
@@ -95,6 +102,8 @@ export const storeMutations = (
       } catch (error) {
         const taken = error instanceof ZonewrightError && error.type === 'Conflict';
         if (!taken || number !== undefined) throw error;
+        const readFence = createFencingTokenReader(s3, zoneStore);
+        await assertFencingTokenIsCurrent(readFence, fence, 'write another record', cancellationSignal);
         continue;
       }
       const { endedAt = Date.now() } = record.content as { readonly endedAt?: string };

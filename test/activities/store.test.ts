@@ -257,10 +257,7 @@ suite('resource handlers for the zone store', () => {
     await certificates.delete(input);
     await certificates.delete(input);
     assert.equal(await versionCount(keys.prefix), 0);
-    assert.deepEqual(
-      await handler.create(plan, contextOf(input.owner, 3)).catch((e: Error) => e.name),
-      'NotYet',
-    );
+    await assert.rejects(certificates.create(input, { attempt: 3 }), { type: 'NotYet' });
   });
 
   test('gives each director the service account key, sealed for that director', async () => {
@@ -376,6 +373,16 @@ suite('resource handlers for the zone store', () => {
     assert.deepEqual(await write({ outcome: 'done' }), { key });
     assert.deepEqual(await write({ outcome: 'done' }), { key });
     assert.deepEqual(await write({ outcome: 'kept' }), { key: key.replace('1.json', '2.json') });
+  });
+
+  test('an operation that has lost its lock writes its first record, and no other', async () => {
+    const operation = 'roll-zone04.0a1b2c3d';
+    const fence = { zone: 'zone04', operation, number: 1 };
+    const write = (content) => inActivity(() => mutations()['record.write']({ operation, fence, content }));
+    const key = `operations/${operation}/1.json`;
+    assert.deepEqual(await write({ outcome: 'done' }), { key });
+    assert.deepEqual(await write({ outcome: 'done' }), { key });
+    await assert.rejects(write({ outcome: 'rolled back' }), /has lost its lock on zone "zone04"/);
   });
 
   test('writes a large record completely while keeping every payload small', async () => {

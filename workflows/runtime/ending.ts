@@ -230,14 +230,14 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
     ...(isLong ? {} : { steps }),
     ...end,
   };
-  const { id } = operation;
+  const { id, lease } = operation;
   // The record is the operation's own, so one that has lost the zone lock to urgent work still writes it.
   const unlocked = { lease: { none: id } };
   try {
     const write = (page: MutationInput<'page.write'>, summary: string) =>
       scheduleMutation['page.write'](page, unlocked, { ...STATE_WRITE_ACTIVITY_OPTIONS, summary });
     const stepPages = isLong ? await writeTextToStoreInPages({ operation: id, of: 'steps' }, text, write) : 0;
-    const record = { operation: id, content, stepPages };
+    const record = { operation: id, content, stepPages, ...('none' in lease ? {} : { fence: lease }) };
     await scheduleMutation['record.write'](record, unlocked, {
       ...STATE_WRITE_ACTIVITY_OPTIONS,
       summary: 'writing the record',
