@@ -160,5 +160,6 @@ function replacing(earlier: AttachedCluster, wanted: AttachedCluster): AttachedC
     refuse(`another cluster is attached under this name, on ${host}`, 'another name');
   if (state === 'attached' && earlier.snapshotsEncrypted && !wanted.snapshotsEncrypted)
     refuse(`its snapshots are encrypted with a key on ${host}`, '--key-file');
-  return isSame ? { ...wanted, attachedAt } : wanted;
+  // The fields of later releases stay, but the version goes with the kubeconfig.
+  return isSame ? { ...earlier, kubernetesVersion: undefined, ...wanted, attachedAt } : wanted;
 }

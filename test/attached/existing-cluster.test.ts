@@ -1,35 +1,17 @@
 /** Follows docs/start/existing-cluster.md without root, on a kubeadm control plane and a store that has only S3. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import {
-  appendFileSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { withEtcdVoters } from '../../activities/cloud/etcd/client.ts';
-import type { HealthReport } from '../../clients/serve/health.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
-import type { CliResult } from '../cli/cli.ts';
-import { freeAddresses } from '../free-addresses.ts';
-import { BUCKET, CREDENTIALS, openTestStore } from '../machine/stand-ins.ts';
+import { openTestStore } from '../machine/stand-ins.ts';
 import { until } from '../system/until.ts';
 import { startKubeadmCluster } from './kubeadm.ts';
+import { attachCommand, ClusterUser } from './user.ts';
 
-const AS_NON_ROOT = process.getuid?.() === 0 ? ['unshare', '--map-user=65534', '--map-group=65534'] : [];
-const [program = '', ...main] = [
-  ...AS_NON_ROOT,
-  process.execPath,
-  join(import.meta.dirname, '../../clients/cli/main.ts'),
-];
 const [apiServerKey, snapshotKey] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')];
 
 await obtainAllTools(['temporal', 'etcd', 'etcdutl']);
@@ -48,42 +30,14 @@ const cluster = await startKubeadmCluster({
 });
 const { kubectl, etcd } = cluster;
 const store = await openTestStore();
-const folder = mkdtempSync(join(tmpdir(), 'zonewright-attached-'));
-const home = join(folder, 'config');
+const user = new ClusterUser();
+const { folder, home, run, good, health } = user;
 const scratch = join(home, 'attached/backups/prod');
-const addresses = await freeAddresses(['temporal', 'health', 'metrics', 'workerMetrics']);
-const env = {
-  ...process.env,
-  ZONEWRIGHT_HOME: home,
-  ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
-  ZONEWRIGHT_CONTEXT: '',
-  AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,
-  AWS_SECRET_ACCESS_KEY: CREDENTIALS.secretAccessKey,
-};
-let serve: ChildProcess | undefined;
-let log = '';
 
 after(async () => {
-  if (serve?.kill()) await once(serve, 'exit');
+  await user.close();
   await Promise.all([cluster.stop(), store[Symbol.asyncDispose]()]);
-  rmSync(folder, { recursive: true, force: true });
 });
-
-const run = (...args: string[]) =>
-  new Promise<CliResult>((resolve) => {
-    const child = execFile(
-      program,
-      [...main, ...args],
-      { env, cwd: folder, timeout: 180_000 },
-      (_error, stdout, stderr) => resolve({ code: child.exitCode, stdout, stderr }),
-    );
-  });
-
-async function good(...args: string[]) {
-  const { code, stdout, stderr } = await run(...args);
-  assert.equal(code, 0, `${stdout}${stderr}\n${log.slice(-3_000)}`);
-  return stdout;
-}
 
 async function refused(message: RegExp, ...args: string[]) {
   const { code, stderr } = await run(...args);
@@ -92,22 +46,11 @@ async function refused(message: RegExp, ...args: string[]) {
   assert.notEqual(code, 0);
 }
 
-const health = async () => (await (await fetch(`http://${addresses.health}/healthz`)).json()) as HealthReport;
 const clusterWorker = async () => (await health()).processes.find(({ name }) => name === 'cluster-prod');
 const backupStates = async () =>
   JSON.parse(await good('etcd', 'backups', 'prod', '--json')).backups.map(({ state }) => state);
 
-const ATTACH = [
-  'etcd',
-  'attach',
-  'prod',
-  `--store=s3://${BUCKET}`,
-  `--store-endpoint=${store.endpoint}`,
-  `--endpoints=${etcd.endpoints.join()}`,
-  `--cacert=${etcd.caFile}`,
-  `--cert=${etcd.certFile}`,
-  `--key=${etcd.keyFile}`,
-];
+const ATTACH = attachCommand(cluster, store);
 const RESTORE = ['etcd', 'restore', 'prod', 'latest', '--namespace=shop', '--yes'];
 
 test('bad input is refused, and no context is written', async () => {
@@ -125,10 +68,7 @@ test('attaching needs no Temporal, and the plan warns until the snapshots are en
   await kubectl('-n', 'shop', 'create', 'deployment', 'web', '--image=web');
 
   assert.match(await good(...ATTACH), /etcd 3\.5\..*no kubeconfig/);
-  appendFileSync(
-    join(home, 'contexts/backups.yaml'),
-    `temporal: { address: "${addresses.temporal}", namespace: default, embedded: true }\n`,
-  );
+  await user.useFreePorts();
   assert.match(await good('etcd', 'backup', 'prod', '--plan'), /Secrets are stored readable/);
   await refused(/it has no kubeconfig/, ...RESTORE);
 
@@ -152,16 +92,17 @@ test("another cluster cannot take an attached cluster's name", async () => {
   );
 });
 
+test("attaching again keeps a later release's fields", async () => {
+  const record = async () => JSON.parse(await store.get('attached/prod.json'));
+  const changed = { ...(await record()), later: [1] };
+  await store.put('attached/prod.json', JSON.stringify(changed));
+  await good('etcd', 'attach', 'prod');
+  assert.deepEqual(await record(), changed);
+});
+
 test('a scheduled backup is proven although its Temporal worker is killed, and writes nothing', async () => {
-  const flags = [
-    `--health=${addresses.health}`,
-    `--metrics=${addresses.metrics}`,
-    `--worker-metrics=${addresses.workerMetrics}`,
-  ];
   assert.ok(existsSync(join(home, 'contexts/backups.yaml')));
-  serve = spawn(program, [...main, 'serve', ...flags], { env, cwd: folder });
-  serve.stderr?.on('data', (text) => (log += text));
-  await until('serve is healthy', 120, async () => (await health()).healthy).catch(() => assert.fail(log));
+  await user.serve();
   assert.equal((await health()).credentials, 'valid');
   const { pid } = await clusterWorker();
 
@@ -176,7 +117,7 @@ test('a scheduled backup is proven although its Temporal worker is killed, and w
   assert.equal((await clusterWorker()).restarts, 1);
   assert.deepEqual(readdirSync(scratch), []);
   assert.doesNotMatch((await withEtcdVoters(etcd, (client) => client.getAll().keys())).join(), /zonewright/);
-  assert.doesNotMatch(log, /defragment/);
+  assert.doesNotMatch(user.log, /defragment/);
 });
 
 test('a backup can be proven again, and opened', async () => {

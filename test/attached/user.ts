@@ -1,0 +1,93 @@
+/** An ordinary user who has only a kubeadm control plane and an S3 bucket. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { HealthReport } from '../../clients/serve/health.ts';
+import type { CliResult } from '../cli/cli.ts';
+import { freeAddresses } from '../free-addresses.ts';
+import { BUCKET, CREDENTIALS } from '../machine/stand-ins.ts';
+import { until } from '../system/until.ts';
+
+const AS_NON_ROOT = process.getuid?.() === 0 ? ['unshare', '--map-user=65534', '--map-group=65534'] : [];
+const [program = '', ...main] = [
+  ...AS_NON_ROOT,
+  process.execPath,
+  join(import.meta.dirname, '../../clients/cli/main.ts'),
+];
+
+export const attachCommand = ({ etcd }, store) => [
+  'etcd',
+  'attach',
+  'prod',
+  `--store=s3://${BUCKET}`,
+  `--store-endpoint=${store.endpoint}`,
+  `--endpoints=${etcd.endpoints.join()}`,
+  `--cacert=${etcd.caFile}`,
+  `--cert=${etcd.certFile}`,
+  `--key=${etcd.keyFile}`,
+];
+
+export class ClusterUser {
+  readonly folder = mkdtempSync(join(tmpdir(), 'zonewright-attached-'));
+  readonly home = join(this.folder, 'config');
+  addresses;
+  /** What `serve` has logged. */
+  log = '';
+  #serve: ChildProcess | undefined;
+  readonly #options = {
+    cwd: this.folder,
+    env: {
+      ...process.env,
+      ZONEWRIGHT_HOME: this.home,
+      ZONEWRIGHT_SANDBOX_HOME: join(this.folder, 'no-sandbox'),
+      ZONEWRIGHT_CONTEXT: '',
+      ZONEWRIGHT_ACTOR: 'alice@example.com',
+      AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: CREDENTIALS.secretAccessKey,
+    },
+  };
+
+  readonly run = (...args: string[]) =>
+    new Promise<CliResult>((resolve) => {
+      const options = { ...this.#options, timeout: 180_000 };
+      const child = execFile(program, [...main, ...args], options, (_error, stdout, stderr) =>
+        resolve({ code: child.exitCode, stdout, stderr }),
+      );
+    });
+
+  readonly good = async (...args: string[]) => {
+    const { code, stdout, stderr } = await this.run(...args);
+    assert.equal(code, 0, `${stdout}${stderr}\n${this.log.slice(-3_000)}`);
+    return stdout;
+  };
+
+  readonly health = async () =>
+    (await (await fetch(`http://${this.addresses.health}/healthz`)).json()) as HealthReport;
+
+  /** Moves the context that attaching wrote off the default ports. */
+  async useFreePorts() {
+    this.addresses = await freeAddresses(['temporal', 'health', 'metrics', 'workerMetrics']);
+    appendFileSync(
+      join(this.home, 'contexts/backups.yaml'),
+      `temporal: { address: "${this.addresses.temporal}", namespace: default, embedded: true }\n`,
+    );
+  }
+
+  async serve() {
+    const { health, metrics, workerMetrics } = this.addresses;
+    const flags = [`--health=${health}`, `--metrics=${metrics}`, `--worker-metrics=${workerMetrics}`];
+    this.#serve = spawn(program, [...main, 'serve', ...flags], this.#options);
+    this.#serve.stderr?.on('data', (text) => (this.log += text));
+    await until('serve is healthy', 120, async () => (await this.health()).healthy).catch(() =>
+      assert.fail(this.log),
+    );
+  }
+
+  async close() {
+    if (this.#serve?.kill()) await once(this.#serve, 'exit');
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
