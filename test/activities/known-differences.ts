@@ -23,6 +23,12 @@ const revoked = (rules: number): KnownDifference => ({
  */
 export const KNOWN_EMULATOR_DIFFERENCES: readonly KnownDifference[] = [
   {
+    difference: /^(GetSubnetCidrReservations|CreateSubnetCidrReservation): InvalidAction,/,
+    right: 'ours',
+    because: 'EC2 has subnet CIDR reservations',
+    page: 'API_CreateSubnetCidrReservation.html',
+  },
+  {
     difference: /^DescribeRouteTables: 1 RouteTables, .*, recorded was 0 RouteTables$/,
     right: 'ours',
     because: 'The filter route.destination-cidr-block excludes a table without a matching route',
