@@ -1,5 +1,5 @@
 /** Runs a node's presence agent against a discovery etcd, with one pod whose state the test dictates. */
-import { EventEmitter, on } from 'node:events';
+import { EventEmitter, on, once } from 'node:events';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
 import { runRegistrationAgent } from '../../agents/presence/presence.ts';
@@ -25,7 +25,8 @@ export async function startPresence(discovery: TestDiscovery, name: WorkerName) 
   const api = {
     get: async () => ({ metadata: { resourceVersion: '1' }, items: [] }),
     patch: async () => {},
-    async *watch() {
+    async *watch(path) {
+      if (!path.includes('/pods')) return await once(stopping.signal, 'abort');
       for await (const [object] of events) yield { type: 'MODIFIED', object };
     },
   };

@@ -248,7 +248,7 @@ test('following stops with exit code 4 when --wait expires, and the operation ke
 
 test('on a terminal the steps are drawn in place, in colour unless NO_COLOR is set', async () => {
   const main = join(import.meta.dirname, '../../clients/cli/main.ts');
-  const draw = async (env: Record<string, string>): Promise<string> => {
+  const draw = async (env) => {
     const run = await toys.start();
     const command = `${process.execPath} ${main} op show ${run.id} --follow`;
     const { stdout } = await promisify(execFile)(
@@ -260,7 +260,7 @@ test('on a terminal the steps are drawn in place, in colour unless NO_COLOR is s
     );
     return stdout;
   };
-  const colourful = await draw({});
+  const colourful = await draw({ NO_COLOR: undefined });
   const escape = String.fromCharCode(27);
   assert.ok(colourful.includes(`${escape}[32m✓${escape}[39m machine`), colourful);
   assert.ok(colourful.includes(`${escape}[2K`));

@@ -94,7 +94,8 @@ suite('histories and payloads stay small in a large zone', () => {
       'discovery/definitions': 200,
       'nodes/gone': 500,
       rebooted: 499,
-      'waited for': 499,
+      // Once after the reboot, and once at the end, for the list of what remains to be done.
+      'waited for': 2 * 499,
       'nodes/joined': 499,
       'nodes/placements': 200,
       'discovery/routers': 501,

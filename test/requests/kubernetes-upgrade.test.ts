@@ -8,7 +8,6 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import type { UpdateOptions } from '../../planning/operations/update-zone.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import { withKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
@@ -46,7 +45,8 @@ after(async () => {
   await cloud.stop();
 });
 
-interface Situation extends UpdateOptions {
+interface Situation {
+  readonly [option: string]: unknown;
   /** What the zone reports (default: Temporal is unreachable). */
   readonly uses?: RemovedApiUses;
   /** What the recipe's boot test expects of the kubelet. */

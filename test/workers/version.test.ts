@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import type { DoctorReport } from '../../clients/doctor/doctor.ts';
 import { QueueMetrics } from '../../clients/metrics/exporter.ts';
 import { explainOperation, queryFinalProgress, pollOperation } from '../../clients/operations/explain.ts';
-import { startWorkflow } from '../../clients/operations/start.ts';
+import { startOperation } from '../../clients/operations/start.ts';
 import { canOperationBeQueried, isTaskQueuePolled } from '../../connections/pollers.ts';
 import { deleteOldWorkerVersions } from '../../connections/version-changes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
@@ -250,7 +250,7 @@ suite('releases side by side', () => {
     assert.match((await diagnosed(t)).join(), new RegExp(`^${old.version}: .*new operations cannot start`));
     assert.equal((await polled())[old.version], 0);
     const input = { zone: 'zone07' };
-    await startWorkflow(
+    await startOperation(
       env.client,
       { type: 'CheckDrift', id: 'drift-zone07', hash: '', plan: '', input },
       { actor: 'ops' },

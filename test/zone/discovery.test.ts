@@ -113,7 +113,8 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
   const numbered = [5, 6, 7, 8];
   /** Numbers of the pods that answer during one second of requests, none of which may fail. */
   const answering = async (): Promise<number[]> => {
-    const load = startHttpLoadGenerator({ url: url(), rate: 100, keepAlive: false });
+    // At the rate of the background load, the two would alternate, and round robin would give each only some pods.
+    const load = startHttpLoadGenerator({ url: url(), rate: 170, keepAlive: false });
     await sleep(1_000);
     const { errors, answers } = await load.stop();
     assert.deepEqual(errors, {});
