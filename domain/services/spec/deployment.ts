@@ -59,7 +59,7 @@ export const containersOf = ({ containers, initContainers = [] }: PodSpec): PodS
 
 export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   name: z.string(),
-  template: podTemplateSchema,
+  template: podTemplateSchema.loose(),
   /** The services whose Kubernetes Services its configuration names. They are applied first. */
   after: z.array(z.string()),
 });
