@@ -3,6 +3,9 @@
  * and the objects that it adds or changes become the samples `features/<feature>/`.
  */
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { describeBackup, s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { replicaMutations } from '../../activities/etcd/replica-mutations.ts';
@@ -14,7 +17,7 @@ import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { createSigningRequest, generateKey, publicKeyPemOf } from '../../agents/host/key-pairs.ts';
 import { JoinReport } from '../../agents/join/report.ts';
-import { uploadResourceSecrets } from '../../planning/secrets/resource-secrets.ts';
+import { uploadResourceSecrets, uploadSealed } from '../../planning/secrets/resource-secrets.ts';
 import { newClaim, sealHeaders } from '../../connections/proofs.ts';
 import { accessRequestSignedText, IDENTITY_PROOF_HEADER } from '../../domain/access.ts';
 import { claimSignedText, startSubject } from '../../domain/approvals/proof.ts';
@@ -35,7 +38,22 @@ import { TestProvider } from '../activities/openid-provider.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';
 import { CALLER_ARN, memoryCloud, type MemoryCloud } from './memory-cloud.ts';
-import type { Recording } from './recording.ts';
+import { noteServices, type Recording } from './recording.ts';
+import { application, asYaml, autoscaler, read as readManifests } from '../services/manifest-fixtures.ts';
+import { bundleKey } from '../../domain/services/spec/deployment.ts';
+import { zoneSpec } from '../domain/zone-fixtures.ts';
+import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
+import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/layout.ts';
+import { ISSUER_KEYS_STEP } from '../../domain/zone/steps/outside-steps.ts';
+import { ISSUER_KEYS_KEY } from '../../domain/aws/token-issuer.ts';
+import { publishIssuerKeys } from '../../activities/pki/issuer-keys-handler.ts';
+import {
+  attachedClusterKey,
+  attachedClusterSchema,
+  attachmentSchema,
+} from '../../domain/attached-cluster.ts';
+import { snapshotKeyOf } from '../../connections/backups/snapshot-keys.ts';
+import { encryptStream } from '../../connections/backups/age.ts';
 
 const { signal } = new AbortController();
 
@@ -49,6 +67,10 @@ const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | v
   'rotation-use': (recording) => rotate(recording, ['trust', 'use']),
   'rotation-drop': (recording) => rotate(recording, ['trust', 'use', 'drop']),
   calendar: scheduleByCalendar,
+  manifests: applyManifests,
+  pools: planPools,
+  'token-issuer': publishKeys,
+  attached: attachCluster,
   genesis: async ({ cloud }) => {
     const { manifest = assert.fail() } = activeZone({ hosts: HOSTS }, { genesis: GENESIS });
     cloud.put(manifestKey(manifest.zone), JSON.stringify(manifest));
@@ -194,4 +216,72 @@ async function scheduleByCalendar({ cloud, bucket, manifest: { zone } }: Recordi
   await updateRetentionRecord(s3BackupStore(cloud.clients.s3, bucket, signal), zone, (record) =>
     withRetentionRules(record, { monthly: 12 }),
   );
+}
+
+async function applyManifests(recording: Recording): Promise<void> {
+  const { cloud, bucket, write } = recording;
+  const [objects, texts] = [[...application('shop'), autoscaler('shop', 2)], new Map()];
+  await write('shop.yml', asYaml(objects));
+  await noteServices(recording, await readManifests(objects, { texts }));
+  for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
+}
+
+async function planPools({ cloud, write }: Recording): Promise<void> {
+  const egress = [{ cidr: '10.20.0.0/16', port: 5432 }];
+  const taints = [{ key: 'dedicated', value: 'batch', effect: 'NoSchedule' }];
+  const pool = { instanceType: 't3.large', count: 1 };
+  const { manifest } = activeZone({
+    network: { egress, securityGroups: { database: { egress } } },
+    kubernetes: { ...zoneSpec().kubernetes, kubelet: { maxPods: 60 } },
+    awsRoles: true,
+    workers: [{ ...pool, taints, securityGroups: ['database'], spot: true, maxSurge: 2 }, pool],
+  });
+  const { zone, spec, facts } = manifest;
+  cloud.put(manifestKey(zone), JSON.stringify(manifest));
+  await write(
+    'machine/worker.json',
+    machineConfig(initialZoneLayout(spec, facts), planMachineInSlot(spec, 'worker', 0)),
+  );
+}
+
+async function publishKeys({ cloud, bucket, manifest }: Recording): Promise<void> {
+  const { zone, made } = manifest;
+  const entry = activeZone({ awsRoles: true }).manifest.made.find(({ step }) => step === ISSUER_KEYS_STEP);
+  cloud.put(manifestKey(zone), JSON.stringify({ ...manifest, made: [...made, entry] }));
+  cloud.put(ISSUER_KEYS_KEY, '{"keys":[]}');
+  await publishIssuerKeys(cloud.clients.s3, { bucket, zone }, signal);
+  cloud.objects.delete(manifestKey(zone));
+}
+
+/** Leaves the cluster's record, its file on the worker's machine, and an encrypted snapshot with its key. */
+async function attachCluster(recording: Recording): Promise<void> {
+  const { cloud, manifest, write } = recording;
+  const cluster = attachedClusterSchema.parse({
+    format: 1,
+    name: 'prod',
+    environment: 'backups',
+    state: 'attached',
+    attachedAt: manifest.updatedAt,
+    actor: 'alice',
+    host: 'control-plane-1',
+    uid: '5f0c7a52-1d0e-4b7b-9a53-0e6d1c2b3a49',
+    etcd: { clusterId: '1', version: '3.5.21' },
+    kubernetesVersion: '1.34.3',
+    snapshotsEncrypted: true,
+    secretsEncrypted: false,
+  });
+  cloud.put(attachedClusterKey('prod'), JSON.stringify(cluster));
+  const attachment = attachmentSchema.parse({
+    format: 1,
+    etcd: { endpoints: ['https://127.0.0.1:2379'], caFile: '/ca', certFile: '/cert', keyFile: '/key' },
+    kubeconfig: { file: '/etc/kubernetes/admin.conf', context: 'admin' },
+    encryptionConfig: '/etc/kubernetes/encryption.yaml',
+    snapshotKeyFile: '/etc/backup.key',
+    scratchFolder: '/var/tmp/prod',
+  });
+  await write('attachment.json', attachment);
+  const secret = randomBytes(32);
+  const key = snapshotKeyOf(secret);
+  await write('backup.key', secret.toString('base64'));
+  await write('snapshot.db', await buffer(encryptStream(Readable.from([Buffer.from(SNAPSHOT)]), key)));
 }

@@ -16,7 +16,6 @@ import {
   type EnvironmentDnsStateUpdate,
 } from '../../activities/dns/environment-mutations.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
-import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { writeLockRecord } from '../../activities/cloud/store/locks.ts';
@@ -52,9 +51,6 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { storedScheduleSchema, scheduleKey } from '../../domain/schedules.ts';
-import { planApply } from '../../domain/services/plan/apply.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { secretKey, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { planKey, serializePlanSplittingUserData } from '../../domain/store/plan.ts';
 import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
@@ -73,7 +69,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
 import { recordFeatureSamples } from './record-features.ts';
-import type { Recording } from './recording.ts';
+import { noteServices, type Recording } from './recording.ts';
 import { SCHEMAS } from './stored-documents.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -94,7 +90,10 @@ export async function recordStoredSamples(folder: string, histories?: string): P
     // Windows allows no colon in a file name.
     const file = join(folder, path.replaceAll(':', '%3A'));
     await mkdir(dirname(file), { recursive: true });
-    await writeFile(file, typeof content === 'string' ? content : JSON.stringify(content));
+    await writeFile(
+      file,
+      typeof content === 'string' || Buffer.isBuffer(content) ? content : JSON.stringify(content),
+    );
   };
   await rm(folder, { recursive: true, force: true });
   const cloud = memoryCloud();
@@ -126,7 +125,9 @@ const acceptedBy = (schema: z.ZodType): unknown =>
   z.toJSONSchema(schema, {
     io: 'input',
     unrepresentable: 'any',
-    override({ jsonSchema }) {
+    override({ zodSchema, jsonSchema }) {
+      // A service's `from` is a path in a user's file, and the content of the manifests once stored.
+      if (zodSchema.def.innerType?.def.type === 'custom') delete jsonSchema.type;
       delete jsonSchema.description;
       if (jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties;
     },
@@ -228,35 +229,14 @@ const SECOND_SERVICE = {
   },
 };
 
-async function recordServices({ cloud, bucket, manifest, write }: Recording, folder: string): Promise<void> {
+async function recordServices(recording: Recording, folder: string): Promise<void> {
+  const { cloud, bucket, manifest, write } = recording;
   const example = await readFile(join(ROOT, 'examples/services.yml'), 'utf8');
   await write('services.yml', example.replace(/^#.*\n/gm, '') + stringify(SECOND_SERVICE));
   const services = await readServices(join(folder, 'services.yml'));
   await uploadServicesSpec(cloud.clients, bucket, services);
-  // The recorded zone may be older than the CA for services.
-  const ground = { ...zoneStateOf(manifest, undefined), hasServicesAuthority: true };
-  const options = rollOptionsSchema.parse({});
-  const { rolls } = planApply({ ground, services, running: {}, options, prune: false });
-  const { zone, updatedAt: at } = manifest;
-  const recorded = rolls.map(({ service, spec, definition, placement, next: generation }) => [
-    service,
-    {
-      spec,
-      version: generation.version,
-      definition,
-      placement,
-      generations: [generation],
-      operation: 'apply',
-      at,
-    },
-  ]);
-  await servicesRecordMutations(cloud.clients)['services.note']({
-    bucket,
-    zone,
-    at,
-    services: Object.fromEntries(recorded),
-    revisedBy: { actor: 'alice', reason: 'first start' },
-  });
+  const rolls = await noteServices(recording, services);
+  const at = manifest.updatedAt;
   const value = {
     version: 'a1b2c3d4e5f6',
     setAt: at,
@@ -377,6 +357,6 @@ const README = `# Stored samples
 | fence, retention, secret, outbox, invitation, rendered resources, recipe archive | its functions that build them, with example arguments |
 | schedule, watch, other values in \`discovery.json\` | its schemas, from workflow inputs in the histories or from example arguments |
 | \`image-tags.json\`, bake result | copied from the history of BakeAmi |
-| \`features/\` | the objects that each optional feature adds to \`store/\` or changes, written by its activities; snapshots are placeholders, and the genesis manifest comes from its planner |
+| \`features/\` | the objects that each optional feature adds to \`store/\` or changes, written by its activities; snapshots are placeholders, the manifests of genesis and pools come from its planner, and an attached cluster's two records from its schemas |
 | \`readers.json\` | its schemas as JSON Schema: what its readers accept from later releases |
 `;

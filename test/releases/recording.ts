@@ -1,3 +1,7 @@
+import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
+import { planApply } from '../../domain/services/plan/apply.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MemoryCloud } from './memory-cloud.ts';
 import type { RecordedRun } from './recorded-run.ts';
@@ -10,4 +14,33 @@ export interface Recording {
   readonly run: (type: string) => RecordedRun;
   /** Writes a sample that is not a text object of the zone store. */
   readonly write: (path: string, content: unknown) => Promise<void>;
+}
+
+/** Stores the records that a first apply of these services leaves, and returns its rolls. */
+export async function noteServices({ cloud, bucket, manifest }: Recording, services) {
+  // The recorded zone may be older than the CA for services.
+  const ground = { ...zoneStateOf(manifest, undefined), hasServicesAuthority: true };
+  const options = rollOptionsSchema.parse({});
+  const { rolls } = planApply({ ground, services, running: {}, options, prune: false });
+  const { zone, updatedAt: at } = manifest;
+  const recorded = rolls.map(({ service, spec, definition, placement, next: generation }) => [
+    service,
+    {
+      spec,
+      version: generation.version,
+      definition,
+      placement,
+      generations: [generation],
+      operation: 'apply',
+      at,
+    },
+  ]);
+  await servicesRecordMutations(cloud.clients)['services.note']({
+    bucket,
+    zone,
+    at,
+    services: Object.fromEntries(recorded),
+    revisedBy: { actor: 'alice', reason: 'first start' },
+  });
+  return rolls;
 }

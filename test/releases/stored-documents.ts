@@ -33,6 +33,7 @@ import { revisionsSchema } from '../../domain/services/state/revisions.ts';
 import { storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { storedZoneWatchInputSchema } from '../../domain/zone/operations/watch.ts';
+import { attachedClusterSchema, attachmentSchema } from '../../domain/attached-cluster.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {
@@ -53,13 +54,16 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   'sealed key': [/\/key\.sealed$/, sealedKeySchema],
   'private key for proofs': [/^store\/approvals\/private-key\.json$/, storedProofKeySchema],
   'public key for proofs': [/^store\/approvals\/public-key\.json$/, proofPublicKeySchema],
-  'machine.json': [/^machine\//, machineConfigSchema],
+  'machine.json': [/(^|\/)machine\//, machineConfigSchema],
   certificates: [/\/certificates\.json$/, machineCertificatesSchema],
   'copy of a backup': [/\/copy\.json$/, copyRecordSchema],
   'join report': [/\/phase\.json$/, joinPhaseReportSchema],
   "a machine's secrets": [/\/machines\/.*\/secrets\//, encryptedForMachineSchema],
   'OAuth client': [/\/secrets\/clients\//, kmsEncryptedTextSchema],
   'Secrets of resources': [/\/objects\.sealed$/, kmsEncryptedTextSchema],
+  "a service's manifests": [/\/secrets\/manifests\//, kmsEncryptedTextSchema],
+  'attached cluster': [/\/attached\/prod\.json$/, attachedClusterSchema],
+  attachment: [/\/attachment\.json$/, attachmentSchema],
   invitation: [/\/invitation$/, externalHostInvitationSchema],
   'bake result': [/\/result\.json$/, bakeResultSchema],
   outbox: [/\/outbox\.json$/, outboxSchema],

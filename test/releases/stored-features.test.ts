@@ -1,9 +1,11 @@
 /** Today's code uses what the optional features of each release stored. `stored.test.ts` checks that no value is lost. */
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { globSync } from 'node:fs';
+import { createReadStream, globSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { text as textOf } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
+import { parseAllDocuments } from 'yaml';
 import { readRecoverySet } from '../../activities/cloud/store/recovery-sets.ts';
 import { decryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
 import { loadCaKeyPair } from '../../activities/pki/authority-store.ts';
@@ -19,6 +21,17 @@ import { requestIdForServiceSecrets } from '../../domain/services/spec/secrets.t
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { memoryCloud } from './memory-cloud.ts';
 import { readSamples } from './stored-documents.ts';
+import { read as readManifests } from '../services/manifest-fixtures.ts';
+import { bundleKey } from '../../domain/services/spec/deployment.ts';
+import { readBundle } from '../../activities/service/manifests/bundles.ts';
+import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { issuerKeysHandler } from '../../activities/pki/issuer-keys-handler.ts';
+import { readAttachedCluster } from '../../activities/cloud/store/attached-clusters.ts';
+import { readSnapshotKeys } from '../../connections/backups/snapshot-keys.ts';
+import { decryptIfEncrypted, NoMatchingKey } from '../../connections/backups/age.ts';
+import { parseStoredDocument } from '../../domain/store/formats.ts';
+import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const [bucket, zone] = ['zonewright-dev', 'zone03'];
@@ -92,6 +105,53 @@ for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
       const stored = storedScheduleSchema.parse(JSON.parse(open('calendar').find('schedules/')[1]));
       const { cronExpressions, timezone } = scheduleOptions(stored).spec;
       assert.deepEqual([cronExpressions?.[0]?.slice(0, 5), timezone], ['30 2 ', 'Europe/Berlin']);
+    });
+
+    if (folder.startsWith('0.3.0')) return;
+
+    test("a service's manifests decrypt, and their unchanged file gives the recorded service", async () => {
+      const { clients, find } = open('manifests');
+      const { spec } = JSON.parse(find('services.json')[1]).services.shop;
+      const [key, text] = find(bundleKey(spec.from.bundle));
+      const opened = await decryptWithKmsDataKey(clients.kms, JSON.parse(text), `${bucket}/${key}`, signal);
+      const objects = await readBundle(
+        { readDelivered: async () => JSON.stringify([opened]) },
+        'shop',
+        spec.from,
+      );
+      assert.equal(atob(objects[0].content.data.password), 'first-password');
+      const { shop } = await readManifests(parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS()));
+      assert.deepEqual(JSON.parse(JSON.stringify(shop)), spec);
+    });
+
+    test("a service's manifests keep a later release's fields", () => {
+      const record = JSON.parse(open('manifests').find('services.json')[1]);
+      const { from } = record.services.shop.spec;
+      for (const part of [from, from.template, from.template.spec, ...from.objects]) part.later = 1;
+      assert.deepEqual(parseStoredDocument(servicesRecordSchema, record, 'it').services.shop.spec.from, from);
+    });
+
+    test('a zone with spot and tainted pools needs no change', () => {
+      const manifest = JSON.parse(open('pools').find('manifest.json')[1]);
+      const { spec, facts } = manifest;
+      assert.deepEqual(planUpdate(manifest, { spec, imageId: facts.imageId }, nodeUserData).moves, []);
+    });
+
+    test("the token issuer's key set has the zone's key", async () => {
+      const { clients, put } = memoryCloud();
+      for (const [key, text] of readSamples(join(RELEASES, folder, '../store'))) put(key, text);
+      put(...open('token-issuer').find('keys.json'));
+      const found = await issuerKeysHandler(clients, { bucket }).describe({ zone }, { signal });
+      assert.deepEqual(found, [{ ref: { id: zone }, owned: true, attempt: 0, mismatch: [] }]);
+    });
+
+    test('an attached cluster is found, and its snapshot decrypts', async () => {
+      const cluster = await readAttachedCluster(open('attached').clients.s3, bucket, 'prod', signal);
+      assert.equal(cluster?.snapshotsEncrypted, true);
+      const file = (name) => join(RELEASES, folder, 'attached', name);
+      const decrypt = (keys) => textOf(decryptIfEncrypted(createReadStream(file('snapshot.db')), keys));
+      assert.match(await decrypt(await readSnapshotKeys(file('backup.key'))), /^a placeholder/);
+      await assert.rejects(decrypt([]), NoMatchingKey);
     });
   });
 }

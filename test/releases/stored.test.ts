@@ -56,7 +56,7 @@ const { signal } = new AbortController();
 
 /** Samples without a schema. Other tests read them, except logs, placeholders, empty index entries and `leases.json` of 0.1.0. */
 const WITHOUT_SCHEMA =
-  /\.(pem|yml|md|db|tar\.gz)$|\/log$|\/(access|spent|\.by-end)\/|^(readers|image-tags)\.json$|\/(plan|leases)\.json$|^store\/(services|resources)\//;
+  /\.(pem|key|yml|md|db|tar\.gz)$|\/log$|\/(access|spent|\.by-end)\/|^(readers|image-tags)\.json$|\/(plan|leases|keys)\.json$|^store\/(services|resources)\//;
 
 const manifestIn = (samples: Samples): ZoneManifest =>
   parseStoredJsonText(
@@ -327,8 +327,9 @@ describe('what this checkout stores', () => {
       const readers = JSON.parse(text) as Record<string, z.core.JSONSchema.JSONSchema>;
       for (const document of documentsAmong(samples)) {
         const reader = readers[document.format];
-        // docs/control-plane/release-notes.md lists these features among the settings that 0.2.0 does not understand.
-        const isLaterFeature = release === '0.2.0' && document.path.startsWith('features/');
+        // docs/control-plane/release-notes.md lists the features that older releases do not understand.
+        const [feature = ''] = /^features\/[^/]+/.exec(document.path) ?? [];
+        const isLaterFeature = !existsSync(join(folderOf(release), feature));
         if (reader === undefined || isLaterFeature) continue;
         assert.deepEqual(
           z.fromJSONSchema(reader).safeParse(JSON.parse(document.text)).error?.issues,

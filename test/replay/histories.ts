@@ -1,4 +1,4 @@
-import type { WorkflowHandle } from '@temporalio/client';
+import type { Client, WorkflowExecutionInfo, WorkflowHandle } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import protos from '@temporalio/proto';
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -95,6 +95,22 @@ export async function recordHistory(name: string, handle: WorkflowHandle): Promi
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, `{"events":[\n${lines.join(',\n')}\n]}\n`);
   return file;
+}
+
+/** Records the latest run of the workflow type that `name` begins with. */
+export async function recordLatest(client: Client, name: string): Promise<void> {
+  const [latest] = await runsOf(client, `WorkflowType = '${name.split('-')[0]}'`);
+  if (latest === undefined) throw new Error(`Cannot record ${name}: no such workflow has run`);
+  console.log(await recordHistory(name, latest));
+}
+
+/** The matching runs, latest first. */
+export async function runsOf(client: Client, query: string): Promise<WorkflowHandle[]> {
+  const found: WorkflowExecutionInfo[] = [];
+  for await (const run of client.workflow.list({ query })) found.push(run);
+  return found
+    .toSorted((a, b) => b.startTime.getTime() - a.startTime.getTime())
+    .map(({ workflowId, runId }) => client.workflow.getHandle(workflowId, runId));
 }
 
 /** Stack traces, identities and names of sticky queues hold paths and host names; replay needs none of them. */

@@ -1,5 +1,5 @@
 /** Records every operation of the product by running CLI commands in a sandbox. */
-import type { Client, WorkflowExecutionInfo, WorkflowHandle } from '@temporalio/client';
+import type { Client, WorkflowHandle } from '@temporalio/client';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,11 +14,10 @@ import { operations } from '../../domain/operations.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { withSharedSandbox } from '../runner/shared-sandbox.ts';
-import { good, json, USER_ENV, root } from '../system/cli.ts';
+import { good, json, root } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { createStrayVpc } from '../system/stray-vpc.ts';
-import { recordHistory } from './histories.ts';
+import { recordHistory, runsOf } from './histories.ts';
 
 /** A history limit low enough that the lock manager continues as new several times during the recording. */
 const KEEPER_EVENTS = 60;
@@ -28,49 +27,46 @@ const ZONE_FILE = join(root, 'examples/zone.yaml');
 export async function recordProduct(): Promise<void> {
   const { spec } = await readZoneSpec(ZONE_FILE);
   const zone = zoneName(spec.zone);
-  Object.assign(process.env, USER_ENV);
-  await withSharedSandbox(root, console.log, async () => {
-    await good('sandbox', 'up');
-    await withTemporal(async ({ client }) => {
-      await client.workflow.start('ZoneKeeper', {
-        taskQueue: TASK_QUEUES.workflows,
-        workflowId: lockManagerWorkflowId(zone),
-        args: [{ zone, maxEvents: KEEPER_EVENTS }],
-      });
-      let missing: readonly string[] = [];
-      try {
-        await good('start');
-        await abortJoin(client, zone);
-        await good('zone', 'promote', zone, '--yes');
-        await good('node', 'label', zone, 'worker-1', 'example.com/recorded=yes', '--yes');
-        await good('node', 'replace', zone, 'worker-1', '--yes');
-        await good('zone', 'update', changedZoneFile(/^ {4}count: 2/m, '    count: 3'), '--yes');
-        await good('zone', 'drift', zone);
-        await good('zone', 'adopt', zone, '--yes');
-        await good('migrate', zone, '--image', renamedRecipe(), '--yes');
-        await good('etcd', 'prove', zone);
-        await good('etcd', 'defrag', zone, '--force', '--yes');
-        await good('pki', 'rotate', zone, 'all', '--yes');
-        await good('etcd', 'drill', zone, '--yes');
-        await good('op', 'clean-up');
-        await restoreConfigMap(zone);
-        await good('etcd', 'restore', zone, 'latest', '--yes');
-        const successor = await upgradeZone(client, zone, spec.zone + 1);
-        await good('zone', 'promote', successor, '--withdraw', '--yes');
-        await good('zone', 'destroy', successor, '--yes');
-        await good('zone', 'create', ZONE_FILE, '--from-backup', zone, '--yes');
-        await good('zone', 'destroy', zone, '--yes');
-        await withAws(loadContext(), (aws) =>
-          createStrayVpc(aws, { zone, environment: spec.environment.domain }),
-        );
-        await good('zone', 'wipe', zone, '--yes');
-      } finally {
-        // Record the operations that succeeded, even if a later one failed.
-        missing = await recordEnds(client);
-      }
-      if (missing.length > 0) throw new Error(`Cannot record ${missing.join(', ')}: no run succeeded`);
-      await recordKeeper(client, zone);
+  await good('sandbox', 'up');
+  await withTemporal(async ({ client }) => {
+    await client.workflow.start('ZoneKeeper', {
+      taskQueue: TASK_QUEUES.workflows,
+      workflowId: lockManagerWorkflowId(zone),
+      args: [{ zone, maxEvents: KEEPER_EVENTS }],
     });
+    let missing: readonly string[] = [];
+    try {
+      await good('start');
+      await abortJoin(client, zone);
+      await good('zone', 'promote', zone, '--yes');
+      await good('node', 'label', zone, 'worker-1', 'example.com/recorded=yes', '--yes');
+      await good('node', 'replace', zone, 'worker-1', '--yes');
+      await good('zone', 'update', changedZoneFile(/^ {4}count: 2/m, '    count: 3'), '--yes');
+      await good('zone', 'drift', zone);
+      await good('zone', 'adopt', zone, '--yes');
+      await good('migrate', zone, '--image', renamedRecipe(), '--yes');
+      await good('etcd', 'prove', zone);
+      await good('etcd', 'defrag', zone, '--force', '--yes');
+      await good('pki', 'rotate', zone, 'all', '--yes');
+      await good('etcd', 'drill', zone, '--yes');
+      await good('op', 'clean-up');
+      await restoreConfigMap(zone);
+      await good('etcd', 'restore', zone, 'latest', '--yes');
+      const successor = await upgradeZone(client, zone, spec.zone + 1);
+      await good('zone', 'promote', successor, '--withdraw', '--yes');
+      await good('zone', 'destroy', successor, '--yes');
+      await good('zone', 'create', ZONE_FILE, '--from-backup', zone, '--yes');
+      await good('zone', 'destroy', zone, '--yes');
+      await withAws(loadContext(), (aws) =>
+        createStrayVpc(aws, { zone, environment: spec.environment.domain }),
+      );
+      await good('zone', 'wipe', zone, '--yes');
+    } finally {
+      // Record the operations that succeeded, even if a later one failed.
+      missing = await recordEnds(client);
+    }
+    if (missing.length > 0) throw new Error(`Cannot record ${missing.join(', ')}: no run succeeded`);
+    await recordKeeper(client, zone);
   });
 }
 
@@ -159,13 +155,4 @@ async function recordKeeper(client: Client, zone: string): Promise<void> {
     throw new Error(`Cannot record the keeper of "${zone}": it had ${runs.length} runs, expected several`);
   console.log(await recordHistory('ZoneKeeper-continued', first));
   console.log(await recordHistory('ZoneKeeper-last', last));
-}
-
-/** The matching runs, latest first. */
-async function runsOf(client: Client, query: string): Promise<WorkflowHandle[]> {
-  const found: WorkflowExecutionInfo[] = [];
-  for await (const run of client.workflow.list({ query })) found.push(run);
-  return found
-    .toSorted((a, b) => b.startTime.getTime() - a.startTime.getTime())
-    .map(({ workflowId, runId }) => client.workflow.getHandle(workflowId, runId));
 }

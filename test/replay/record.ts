@@ -1,28 +1,27 @@
-/**
- * Records the histories for the replay tests, under the version in `package.json`.
- *
- *     node test/replay/record.ts            everything: toy operations, then those of the product in a sandbox; root, 20 minutes
- *     node test/replay/record.ts toys       toy operations and lock managers only
- *     node test/replay/record.ts services   operations on services only, without machines
- */
+/** `node test/replay/record.ts [part…]` records the histories for the replay tests, under the version in `package.json`. */
+import { withSharedSandbox } from '../runner/shared-sandbox.ts';
+import { root, USER_ENV } from '../system/cli.ts';
+import { recordAttached } from './attached-scenes.ts';
 import { assertUnreleased } from './histories.ts';
 import { recordKeepers } from './keeper-scenes.ts';
+import { recordNodes } from './node-scenes.ts';
 import { recordProduct } from './product-scenes.ts';
 import { recordServices } from './service-scenes.ts';
 import { recordToys } from './toy-scenes.ts';
 
-const recordRuntime = async () => {
-  await recordToys();
-  await recordKeepers();
-};
-const recordAll = async () => {
-  await recordRuntime();
-  await recordProduct();
+const PARTS = {
+  toys: () => recordToys().then(recordKeepers),
+  services: recordServices,
+  attached: recordAttached,
+  operations: recordProduct,
+  nodes: recordNodes,
 };
 
-const parts: Readonly<Record<string, () => Promise<void>>> = {
-  toys: recordRuntime,
-  services: recordServices,
-};
+const wanted = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS);
+const unknown = wanted.find((name) => !(name in PARTS));
+if (unknown) throw new Error(`Cannot record "${unknown}": expected one of ${Object.keys(PARTS).join(', ')}`);
 assertUnreleased();
-await (parts[process.argv[2] ?? ''] ?? recordAll)();
+Object.assign(process.env, USER_ENV);
+await withSharedSandbox(root, console.log, async () => {
+  for (const name of wanted) await PARTS[name]();
+});

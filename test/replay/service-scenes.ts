@@ -1,32 +1,51 @@
-/** Records the service operations, which need only a zone without machines. */
-import { parse } from '../../domain/input/parse.ts';
+/** Records the rolls that the demo does not have, in a zone without machines. */
+import assert from 'node:assert/strict';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
-import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../services/harness.ts';
+import { HollowService } from '../services/hollow-service.ts';
+import { application, read } from '../services/manifest-fixtures.ts';
+import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { recordHistory } from './histories.ts';
 
-const PORT = 8080;
 const options = rollOptionsSchema.parse({ soakSeconds: 1 });
 
 export async function recordServices(): Promise<void> {
   const lab = await ServiceHarness.open(await HollowZone.make());
-  const webOf = (image: string) => {
-    const web = {
-      num_instances: 5,
-      public_endpoints: [{ name: 'web', port: PORT, scheme: 'http' }],
-      containers: [{ name: 'web', image, port: PORT }],
-    };
-    return parse(servicesSchema, { web }, 'the scene');
-  };
   try {
-    const applied = await lab.apply(webOf('web:1'), options);
-    await applied.result();
-    console.log(await recordHistory('ApplyServices-completed', applied));
-    const rolled = await lab.change({ service: 'web', spec: webOf('web:2')['web']!, options });
-    await rolled.result();
-    console.log(await recordHistory('RollingServiceUpdate-completed', rolled));
+    const web = new HollowService(lab, 'web');
+    await web.deploy('1');
+    await rollBadRelease(web);
+    await rollCanary(web);
+    await rollManifests(lab);
   } finally {
     await lab.close();
   }
+}
+
+async function rollBadRelease(web) {
+  const handle = await web.roll('late-crash', { options: { soakSeconds: 300 } });
+  await assert.rejects(handle.result());
+  console.log(await recordHistory('RollingServiceUpdate-bad-release', handle));
+}
+
+async function rollCanary(web) {
+  const canary = { traffic_percent: [5, 50] };
+  const handle = await web.roll('2', { options: { soakSeconds: 1 }, with: { strategy: { canary } } });
+  for (const _ of canary.traffic_percent) {
+    const { id } = await waitForQuestion({ handle });
+    await control({ handle }, 'decide', { question: id, choice: 'continue' });
+  }
+  await handle.result();
+  console.log(await recordHistory('RollingServiceUpdate-canary', handle));
+}
+
+async function rollManifests(lab) {
+  const shopIn = (colour) => read(application('shop', { colour }), { texts: lab.bundles });
+  const applied = await lab.apply(await shopIn('blue'), options, false, ['shop']);
+  await applied.result();
+  console.log(await recordHistory('ApplyServices-manifests', applied));
+  const rolled = await lab.change({ service: 'shop', spec: (await shopIn('green')).shop, options });
+  await rolled.result();
+  console.log(await recordHistory('RollingServiceUpdate-manifests', rolled));
 }

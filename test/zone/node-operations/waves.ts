@@ -60,7 +60,7 @@ export function testWaves(zone: OwnZone) {
 }
 
 /** Starts an update that labels the nodes in a window of an hour, and waits until it says when that opens. */
-async function startBeforeWindow(zone, inMs) {
+export async function startBeforeWindow(zone, inMs) {
   const opens = new Date(Math.ceil((Date.now() + inMs) / MINUTE) * MINUTE);
   const hours = [0, HOUR].map((ms) => new Date(opens.getTime() + ms).toISOString().slice(11, 16)).join('-');
   await zone.update(
