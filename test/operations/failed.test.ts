@@ -109,6 +109,9 @@ const CASES: Readonly<Record<string, Case>> = {
   [`a zone that is aborted after event ${zoneAbortEvent}`]: aborted(zoneAbortEvent, createOtherZone),
 };
 
+/** The simulated EC2 makes one change at a time, so with all cases at once a request can queue for several seconds. */
+const TIMEOUTS = { ZONEWRIGHT_REQUEST_TIMEOUT_MS: '12000', ZONEWRIGHT_LONGEST_REQUEST_MS: '12000' };
+
 suite('operations that fail leave nothing', () => {
   let lab: Laboratory;
   let ec2: EC2Client;
@@ -133,13 +136,16 @@ suite('operations that fail leave nothing', () => {
     await lab.front.fault(
       Object.values(CASES).flatMap(({ faults }, n) => faults?.(starts[n] as Start) ?? []),
     );
-    phase = await withWorker('twice', () =>
-      runPhase(lab, [...starts, ...delayed], baseline, async (handles) => {
-        const during = Object.values(CASES).map(({ during: disturb }, n) =>
-          disturb?.(handles[n] as WorkflowHandle, lab),
-        );
-        await Promise.all([...during, plant(handles.slice(starts.length))]);
-      }),
+    phase = await withWorker(
+      'twice',
+      () =>
+        runPhase(lab, [...starts, ...delayed], baseline, async (handles) => {
+          const during = Object.values(CASES).map(({ during: disturb }, n) =>
+            disturb?.(handles[n] as WorkflowHandle, lab),
+          );
+          await Promise.all([...during, plant(handles.slice(starts.length))]);
+        }),
+      TIMEOUTS,
     );
   });
   after(async () => {
@@ -202,7 +208,8 @@ suite('operations that fail leave nothing', () => {
     assert.equal(left.length - unplanted.length, ours.size, left.join('\n'));
   });
 
-  test('the delayed requests did take effect', () => {
+  test('the delayed requests did take effect', (t) => {
+    t.diagnostic(`the slowest AWS call took ${Math.max(...phase.calls.map(({ ms }) => ms))} ms`);
     const delayed = phase.calls.filter(({ fault }) => fault === 'delay-effect').map(({ action }) => action);
     assert.deepEqual(delayed.toSorted(), ['CreateSubnet', 'CreateVpc']);
   });

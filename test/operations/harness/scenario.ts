@@ -51,8 +51,9 @@ export async function runScenario(lab: Laboratory, mode: Mode = {}): Promise<rea
 export async function withWorker<T>(
   variant: Variant | undefined,
   body: (worker: Workers) => Promise<T>,
+  timeouts = {},
 ): Promise<T> {
-  const worker = new Workers(variant);
+  const worker = new Workers(variant, timeouts);
   await worker.start();
   try {
     return await body(worker);

@@ -17,6 +17,7 @@ const isWithdrawal = (name: string, input: unknown): boolean =>
 /** Activities whose results may differ, because they return live state or take a new snapshot each time. */
 const NOT_COMPARED = new Set([
   'sweep',
+  'bake.profile',
   'instance.state',
   'etcd.answers',
   'etcd.defragment',

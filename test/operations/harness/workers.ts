@@ -7,8 +7,8 @@ export class Workers {
   readonly #product: KillableWorker;
   readonly #zones: ZoneWorkers;
 
-  constructor(variant: Variant | undefined) {
-    this.#product = new KillableWorker(variant);
+  constructor(variant: Variant | undefined, timeouts = {}) {
+    this.#product = new KillableWorker(variant, undefined, timeouts);
     this.#zones = new ZoneWorkers(variant);
   }
 
