@@ -148,6 +148,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
         .toSorted();
     assert.match((await good('etcd', 'drill', zone.name, '--plan')).stdout, /can reach the internet/);
     const earlier = await cloudResources();
+    const { pins } = (await json('etcd', 'backups', zone.name)).retention;
     const id = `drill-${zone.name}`;
     const [{ output }, paused] = await Promise.all([
       runWithKilledWorkers<{ result: RecoveryReport }>(
@@ -170,7 +171,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
       'backups',
       zone.name,
     );
-    assert.deepEqual([drills.map(({ result }) => result), retention.pins], [[output.result], {}]);
+    assert.deepEqual([drills.map(({ result }) => result), retention.pins], [[output.result], pins]);
     await assertCanaries(zone, canaries);
     await assertServiceAnswers(zone);
     await assertHistoriesHaveNoSecret('RecoveryDrill');
