@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startHttpLoadGenerator, type LoadTestReport } from '../../sandbox/load/load.ts';
@@ -8,12 +8,12 @@ import { startHttpLoadGenerator, type LoadTestReport } from '../../sandbox/load/
 suite('load generator', () => {
   let server: Server;
   let received = 0;
-  const connections = new Set<number>();
+  const connections = new Set<Socket>();
 
   before(async () => {
     server = createServer((request, response) => {
       received += 1;
-      connections.add(request.socket.remotePort ?? 0);
+      connections.add(request.socket);
       if (request.url === '/lossy' && received % 10 === 0) return void request.socket.destroy();
       if (request.url === '/late') return;
       response.statusCode = request.url === '/busy' ? 503 : 200;
