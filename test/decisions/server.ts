@@ -15,7 +15,7 @@ import type { OperationType } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
-import { eventually, skippingServer } from '../workflows/toy-runtime.ts';
+import { DEADLINE_INTERCEPTOR, eventually, skippingServer } from '../workflows/toy-runtime.ts';
 import { Cloud } from './cloud.ts';
 import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
@@ -75,7 +75,7 @@ export class Server {
       Worker.create({
         ...common,
         taskQueue: TASK_QUEUES.workflows,
-        workflowBundle: await workflowBundle(),
+        workflowBundle: await workflowBundle([DEADLINE_INTERCEPTOR]),
         ...workflowWorkerActivities(),
       }),
       ...queues.map((taskQueue) => Worker.create({ ...common, taskQueue, activities })),

@@ -21,6 +21,7 @@ export async function toyBundle(
   for (const file of globSync(SOURCES, { cwd: root }).toSorted()) {
     hash.update(file).update(readFileSync(join(root, file)));
   }
+  for (const path of workflowInterceptorModules) hash.update(readFileSync(path));
   const folder = join(cacheRoot(), 'bundles');
   const codePath = join(folder, `toys-${hash.digest('hex').slice(0, 32)}.js`);
   if (existsSync(codePath)) return { codePath };

@@ -10,6 +10,7 @@ import {
 } from '@temporalio/client';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
+import { modulePath } from '../../bin/installation.ts';
 import { GRPC_INTERCEPTORS } from '../../connections/temporal.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
@@ -25,6 +26,9 @@ import type { ToyInput } from './toys-row.ts';
 
 const KEYWORD = 2;
 const TIMEOUT_MS = 60_000;
+
+/** Every workflow bundle that runs on the time-skipping server needs this. */
+export const DEADLINE_INTERCEPTOR = 'test/workflows/deadline-interceptor.ts';
 
 type Activities = Readonly<Record<string, (input: never) => Promise<unknown>>>;
 
@@ -167,7 +171,11 @@ export class ToyRuntime {
     const worker = await Worker.create({
       connection: this.env.nativeConnection,
       taskQueue: TASK_QUEUES.aws,
-      workflowBundle: await toyBundle(entry, [QUERY_GUARD_INTERCEPTOR_PATH, ...interceptors]),
+      workflowBundle: await toyBundle(entry, [
+        QUERY_GUARD_INTERCEPTOR_PATH,
+        ...interceptors,
+        ...(this.env.supportsTimeSkipping ? [modulePath(DEADLINE_INTERCEPTOR)] : []),
+      ]),
       activities: { ...workflowWorkerActivities().activities, ...this.#activities(), ...others },
       maxHeartbeatThrottleInterval: '50 milliseconds',
     });
