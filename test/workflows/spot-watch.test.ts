@@ -36,11 +36,19 @@ const settings = { bucket: 'store', pollMs: 100 };
 const over = Promise.withResolvers();
 const instances = [];
 let front, env, working, watch, calls, joining, isBlocked;
+let saved = Promise.resolve();
 
-const save = () =>
-  front.s3.send(
-    new PutObjectCommand({ Bucket: 'store', Key: manifestKey(zone), Body: JSON.stringify(manifest) }),
-  );
+/** Writes in order, as under the zone lock. An older manifest that arrived last would bring a removed node back. */
+function save() {
+  const put = new PutObjectCommand({
+    Bucket: 'store',
+    Key: manifestKey(zone),
+    Body: JSON.stringify(manifest),
+  });
+  saved = saved.then(() => front.s3.send(put));
+  return saved;
+}
+
 const idOf = (slot) => instances[slot].InstanceId;
 const slotOf = ({ instanceId }) => instances.findIndex(({ InstanceId }) => InstanceId === instanceId);
 const interrupt = (slots, seconds) =>
