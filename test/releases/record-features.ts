@@ -4,9 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { MockActivityEnvironment } from '@temporalio/testing';
+import { parse as parseYaml } from 'yaml';
 import { describeBackup, s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { replicaMutations } from '../../activities/etcd/replica-mutations.ts';
 import { borrowedBackupMutations } from '../../activities/objects/borrowed-backup-mutations.ts';
@@ -54,6 +57,13 @@ import {
 } from '../../domain/attached-cluster.ts';
 import { snapshotKeyOf } from '../../connections/backups/snapshot-keys.ts';
 import { encryptStream } from '../../connections/backups/age.ts';
+import { writeLockRecord } from '../../activities/cloud/store/locks.ts';
+import { routerReportKey, routingDefinitionKey } from '../../domain/discovery/keys.ts';
+import { routerReportSchema } from '../../domain/discovery/values.ts';
+import { initialLockState, type LockRequest, nextLockState } from '../../domain/lock/leases.ts';
+import { urgencyOf } from '../../domain/lock/urgency.ts';
+import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
+import { readServices } from '../../planning/services/read-services.ts';
 
 const { signal } = new AbortController();
 
@@ -71,6 +81,10 @@ const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | v
   pools: planPools,
   'token-issuer': publishKeys,
   attached: attachCluster,
+  'zone-settings': planZoneSettings,
+  'service-settings': applyServiceSettings,
+  'manifests-roll': beginRollOfManifests,
+  'urgent-lease': grantUrgentLease,
   genesis: async ({ cloud }) => {
     const { manifest = assert.fail() } = activeZone({ hosts: HOSTS }, { genesis: GENESIS });
     cloud.put(manifestKey(manifest.zone), JSON.stringify(manifest));
@@ -284,4 +298,57 @@ async function attachCluster(recording: Recording): Promise<void> {
   const key = snapshotKeyOf(secret);
   await write('backup.key', secret.toString('base64'));
   await write('snapshot.db', await buffer(encryptStream(Readable.from([Buffer.from(SNAPSHOT)]), key)));
+}
+
+/** A zone file with the optional keys that the other samples leave out. */
+async function planZoneSettings({ cloud, write }: Recording): Promise<void> {
+  const settings = parseYaml(readFileSync(join(import.meta.dirname, 'zone-settings.yaml'), 'utf8'));
+  const { manifest } = activeZone(settings);
+  const { zone, spec, facts } = manifest;
+  cloud.put(manifestKey(zone), JSON.stringify(manifest));
+  const layout = initialZoneLayout(spec, facts);
+  for (const role of MACHINE_ROLES)
+    await write(`machine/${role}.json`, machineConfig(layout, planMachineInSlot(spec, role, 0)));
+}
+
+/** A service with the optional keys that the other samples leave out, and what its routers store during a roll. */
+async function applyServiceSettings(recording: Recording): Promise<void> {
+  const file = join(import.meta.dirname, 'service-settings.yml');
+  await recording.write('services.yml', readFileSync(file, 'utf8'));
+  const [{ service, definition }] = await noteServices(recording, await readServices(file));
+  const count = { requests: 100, failed: 1 };
+  await recording.write('discovery.json', {
+    [routingDefinitionKey(service)]: definition,
+    [routerReportKey('i-2')]: routerReportSchema.parse({
+      revision: 8,
+      drained: 7,
+      at: recording.manifest.updatedAt,
+      error: 'port 7000 is in use',
+      taken: [7000],
+      draining: { [service]: [1] },
+      counts: { roll: { earlier: count, old: count, next: count } },
+      reconnect: true,
+    }),
+  });
+}
+
+/** The record during a roll from manifests, which names the manifests of both versions. */
+async function beginRollOfManifests(recording: Recording): Promise<void> {
+  const { cloud, bucket } = recording;
+  const texts = new Map();
+  const former = await readManifests(application('shop'), { texts });
+  const next = await readManifests(application('shop', { colour: 'green' }), { texts });
+  await noteServices(recording, next, { formerBundle: former.shop.from.bundle });
+  for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
+}
+
+async function grantUrgentLease({ cloud, bucket, manifest, run }: Recording): Promise<void> {
+  const { zone, updatedAt: at } = manifest;
+  const asked = run('EtcdRestore').inputOf<LockRequest>('keeper.ask');
+  const request = { ...asked, ...urgencyOf('EtcdRestore', {}) };
+  const lives = new Map([[request.operation, 'at work' as const]]);
+  const holding = nextLockState(initialLockState(zone), [request], { lives, at });
+  cloud.objects.delete(`zones/${zone}/fence.json`);
+  const previous = { holding: initialLockState(zone), etag: undefined };
+  await writeLockRecord(cloud.clients.s3, bucket, holding, previous, signal);
 }

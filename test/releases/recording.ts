@@ -16,8 +16,12 @@ export interface Recording {
   readonly write: (path: string, content: unknown) => Promise<void>;
 }
 
-/** Stores the records that a first apply of these services leaves, and returns its rolls. */
-export async function noteServices({ cloud, bucket, manifest }: Recording, services) {
+/**
+ * Stores the records that a first apply of these services leaves, and returns its rolls.
+ *
+ * @param duringRoll the fields that a service's record has only until its roll ends
+ */
+export async function noteServices({ cloud, bucket, manifest }: Recording, services, duringRoll = {}) {
   // The recorded zone may be older than the CA for services.
   const ground = { ...zoneStateOf(manifest, undefined), hasServicesAuthority: true };
   const options = rollOptionsSchema.parse({});
@@ -31,6 +35,7 @@ export async function noteServices({ cloud, bucket, manifest }: Recording, servi
       definition,
       placement,
       generations: [generation],
+      ...duringRoll,
       operation: 'apply',
       at,
     },

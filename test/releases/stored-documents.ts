@@ -67,12 +67,12 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   invitation: [/\/invitation$/, externalHostInvitationSchema],
   'bake result': [/\/result\.json$/, bakeResultSchema],
   outbox: [/\/outbox\.json$/, outboxSchema],
-  definition: [/^discovery\/definitions\//, discovery.definitionSchema],
-  member: [/^discovery\/members\//, discovery.memberSchema],
-  border: [/^discovery\/borders\//, discovery.borderSchema],
-  agent: [/^discovery\/nodes\/.*\/agent$/, discovery.agentLivenessSchema],
-  presence: [/^discovery\/nodes\/.*\/\d+$/, discovery.instanceRegistrationSchema],
-  'router report': [/^discovery\/routers\//, discovery.routerReportSchema],
+  definition: [/(^|\/)discovery\/definitions\//, discovery.definitionSchema],
+  member: [/(^|\/)discovery\/members\//, discovery.memberSchema],
+  border: [/(^|\/)discovery\/borders\//, discovery.borderSchema],
+  agent: [/(^|\/)discovery\/nodes\/.*\/agent$/, discovery.agentLivenessSchema],
+  presence: [/(^|\/)discovery\/nodes\/.*\/\d+$/, discovery.instanceRegistrationSchema],
+  'router report': [/(^|\/)discovery\/routers\//, discovery.routerReportSchema],
 };
 
 /** The text of each sample by its path. Each value of the discovery etcd is a sample of its own, below `discovery/`. */
@@ -84,9 +84,9 @@ export function readSamples(folder: string): ReadonlyMap<string, string> {
     files.flatMap(({ parentPath, name }): [string, string][] => {
       const path = relative(folder, join(parentPath, name)).replaceAll('%3A', ':');
       const text = readFileSync(join(parentPath, name), 'utf8');
-      if (path !== 'discovery.json') return [[path, text]];
+      if (name !== 'discovery.json') return [[path, text]];
       const values = Object.entries(JSON.parse(text) as Record<string, unknown>);
-      return values.map(([key, value]) => [`discovery${key}`, JSON.stringify(value)]);
+      return values.map(([key, value]) => [`${path.replace(/\.json$/, '')}${key}`, JSON.stringify(value)]);
     }),
   );
 }

@@ -32,6 +32,10 @@ import { readSnapshotKeys } from '../../connections/backups/snapshot-keys.ts';
 import { decryptIfEncrypted, NoMatchingKey } from '../../connections/backups/age.ts';
 import { parseStoredDocument } from '../../domain/store/formats.ts';
 import { servicesRecordSchema } from '../../domain/services/state/record.ts';
+import { readLockRecord } from '../../activities/cloud/store/locks.ts';
+import { nextLockState } from '../../domain/lock/leases.ts';
+import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { readServices } from '../../planning/services/read-services.ts';
 
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const [bucket, zone] = ['zonewright-dev', 'zone03'];
@@ -135,6 +139,29 @@ for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
       const manifest = JSON.parse(open('pools').find('manifest.json')[1]);
       const { spec, facts } = manifest;
       assert.deepEqual(planUpdate(manifest, { spec, imageId: facts.imageId }, nodeUserData).moves, []);
+    });
+
+    test('a zone with routes, API server flags and its other optional keys needs no change', () => {
+      const manifest = parseStoredDocument(
+        zoneManifestSchema,
+        JSON.parse(open('zone-settings').find('manifest.json')[1]),
+        'it',
+      );
+      const { spec, facts } = manifest;
+      assert.deepEqual(planUpdate(manifest, { spec, imageId: facts.imageId }, nodeUserData).moves, []);
+    });
+
+    test('the unchanged file of a gRPC service with a strategy gives the recorded service', async () => {
+      const { spec } = JSON.parse(open('service-settings').find('services.json')[1]).services.orders;
+      const { orders } = await readServices(join(RELEASES, folder, 'service-settings/services.yml'));
+      assert.deepEqual(JSON.parse(JSON.stringify(orders)), spec);
+    });
+
+    test('an urgent operation keeps its lease, and stays marked as urgent', async () => {
+      const { holding } = await readLockRecord(open('urgent-lease').clients.s3, bucket, zone, signal);
+      const lives = new Map([[holding.operation, 'at work' as const]]);
+      const { holders } = nextLockState(holding, [], { lives, at: '2030-01-01T00:00:00.000Z' });
+      assert.partialDeepStrictEqual(holders, [{ type: 'EtcdRestore', interrupts: 'any' }]);
     });
 
     test("the token issuer's key set has the zone's key", async () => {

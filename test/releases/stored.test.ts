@@ -339,12 +339,35 @@ describe('what this checkout stores', () => {
       }
     });
 
+  // Samples cannot hold every optional field. This finds one that was renamed or removed.
+  for (const release of releases.filter((one) => one !== '0.1.0'))
+    test(`every field that ${release} could store is still known`, () => {
+      const fieldsIn = (all: Samples) => fieldsOfSchema({ properties: JSON.parse(all.get('readers.json')) });
+      const known = new Set(fieldsIn(samples));
+      const gone = fieldsIn(readSamples(folderOf(release))).filter((field) => !known.has(field));
+      assert.deepEqual(gone, []);
+    });
+
   test('the first signing requires only the requests that a machine of 0.2.0 makes', () => {
     const profiles = (all: Samples): Set<string> =>
       new Set([...all.keys()].filter((path) => /^store\/.*\/csr\//.test(path)).map((path) => basename(path)));
     assert.deepEqual(profiles(samples), profiles(readSamples(folderOf('0.2.0'))));
   });
 });
+
+/** The path of every field in a JSON Schema. */
+function fieldsOfSchema(schema, path = ''): string[] {
+  const { properties = {}, items, additionalProperties, anyOf = [], oneOf = [], allOf = [] } = schema;
+  return [
+    ...Object.entries(properties).flatMap(([key, field]) => [
+      `${path}.${key}`,
+      ...fieldsOfSchema(field, `${path}.${key}`),
+    ]),
+    ...(items ? fieldsOfSchema(items, `${path}[]`) : []),
+    ...(additionalProperties ? fieldsOfSchema(additionalProperties, `${path}.*`) : []),
+    ...[...anyOf, ...oneOf, ...allOf].flatMap((one) => fieldsOfSchema(one, path)),
+  ];
+}
 
 /** Plans the release's own `services.yml` against its record, with `web` changed. */
 async function planServices(
