@@ -19,11 +19,8 @@ export const LIBRARY_TYPES_FILE: string = join(root, 'clients/library/operation-
 /** A longer list of values, such as the resource kinds, grows with most releases. It is declared as `string`. */
 const LONGEST_UNION = 10;
 
-/** The type of each document that an input can carry inline, by its key. */
-const DOCUMENT_TYPES: ReadonlyMap<string, string> = new Map([
-  ['spec', 'ZoneFile | UntypedDocument'],
-  ['services', 'ServicesFile | UntypedDocument'],
-]);
+/** The keys under which an input can carry a zone file or a services file inline. */
+const DOCUMENT_KEYS: readonly string[] = ['spec', 'services'];
 
 /** The strings that a file can have in place of a number, by their pattern. */
 const NUMBERS_AS_TEXT: ReadonlyMap<string | undefined, string> = new Map([
@@ -53,7 +50,7 @@ interface Schema {
 interface PrintOptions {
   /** Whether an optional key also accepts `undefined`, for callers that use `exactOptionalPropertyTypes`. */
   readonly allowUndefined: boolean;
-  /** Whether the keys of `DOCUMENT_TYPES` hold inline documents. */
+  /** Whether the keys of `DOCUMENT_KEYS` hold inline documents. */
   readonly hasDocuments?: boolean;
   /** Whether a choice also accepts any string or number, which is the type that its value has if the document is a variable. */
   readonly widenChoices?: boolean;
@@ -76,8 +73,12 @@ export interface ZoneFile ${typeOf({ ...files.zone, properties }, fileOptions)}
 /** The contents of a services file: services by name. */
 export type ServicesFile = ${typeOf(files.services, fileOptions)};
 
-/** Accepts a value whose type lists no keys, such as \`Record<string, unknown>\`. It is checked when it is planned. */
-interface UntypedDocument { readonly $untyped?: unknown }
+/**
+ * A zone file or a services file, which is checked when it is planned. For a check by the compiler, write
+ * \`satisfies ZoneFile\` or \`satisfies ServicesFile\` after it.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- with \`unknown\`, a value that has an interface as its type would be refused
+type InlineDocument = Readonly<Record<string, any>>;
 
 /** The result of each operation that succeeds. */
 export interface OperationResults ${typeOf(resultSchema(), { allowUndefined: false })}
@@ -143,8 +144,8 @@ function objectTypeOf(
         : `/** ${field.description.replaceAll('\n', ' ').replaceAll('*/', '*\\/')} */\n`;
     const isOptional = !required.includes(key);
     const orUndefined = isOptional && options.allowUndefined ? ' | undefined' : '';
-    const document = options.hasDocuments && field.type === 'object' ? DOCUMENT_TYPES.get(key) : undefined;
-    return `${comment}readonly ${JSON.stringify(key)}${isOptional ? '?' : ''}: ${document ?? typeOf(field, options)}${orUndefined};`;
+    const isDocument = options.hasDocuments && field.type === 'object' && DOCUMENT_KEYS.includes(key);
+    return `${comment}readonly ${JSON.stringify(key)}${isOptional ? '?' : ''}: ${isDocument ? 'InlineDocument' : typeOf(field, options)}${orUndefined};`;
   });
   if (fields.length > 0) return `{\n${fields.join('\n')}\n}`;
   const value = typeof additionalProperties === 'object' ? typeOf(additionalProperties, options) : 'unknown';

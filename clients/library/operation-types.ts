@@ -20,7 +20,7 @@ export interface OperationInputs {
     /** The path of a zone file. */
     readonly file?: string | undefined;
     /** The contents of a zone file. */
-    readonly spec?: ZoneFile | UntypedDocument | undefined;
+    readonly spec?: InlineDocument | undefined;
   };
   readonly DestroyZone: {
     /** The name of the zone, e.g. `zone03`. */
@@ -30,7 +30,7 @@ export interface OperationInputs {
     /** The path of a zone file. */
     readonly file?: string | undefined;
     /** The contents of a zone file. */
-    readonly spec?: ZoneFile | UntypedDocument | undefined;
+    readonly spec?: InlineDocument | undefined;
     /** Also move the machines to the image that the zone's recipe currently builds. */
     readonly image?: boolean | undefined;
     /** Also connect the borders to the context's zone proxy. */
@@ -50,7 +50,7 @@ export interface OperationInputs {
     /** The path of a zone file. */
     readonly file?: string | undefined;
     /** The contents of a zone file. */
-    readonly spec?: ZoneFile | UntypedDocument | undefined;
+    readonly spec?: InlineDocument | undefined;
     /** The AMI id of the new zone. Without a zone file, the new zone is a copy of the old one. */
     readonly image?: string | undefined;
     /** How long the new zone serves traffic before the old one can be destroyed (default: `10m`). */
@@ -140,7 +140,7 @@ export interface OperationInputs {
     /** The namespace of the objects in manifests that name none (default: `default`). */
     readonly namespace?: string | undefined;
     /** The contents of a services file. */
-    readonly services?: ServicesFile | UntypedDocument | undefined;
+    readonly services?: InlineDocument | undefined;
     /** Change only these services. */
     readonly only?: readonly string[] | undefined;
     /** Also remove services that are not in the services file. */
@@ -166,7 +166,7 @@ export interface OperationInputs {
     /** The namespace of the objects in manifests that name none (default: `default`). */
     readonly namespace?: string | undefined;
     /** The contents of a services file. */
-    readonly services?: ServicesFile | UntypedDocument | undefined;
+    readonly services?: InlineDocument | undefined;
     /** Replace the instances with new ones of the same version. */
     readonly restart?: boolean | undefined;
     /** Scale to this number of instances, or `"all"` for one on each eligible worker node. */
@@ -252,7 +252,7 @@ export interface OperationInputs {
     /** The path of a zone file. */
     readonly file?: string | undefined;
     /** The contents of a zone file. */
-    readonly spec?: ZoneFile | UntypedDocument | undefined;
+    readonly spec?: InlineDocument | undefined;
     /** `ZONE` for that zone's newest proven backup, or `ZONE/BACKUP`. */
     readonly fromBackup: string;
   };
@@ -1037,10 +1037,12 @@ export type ServicesFile = Readonly<
   >
 >;
 
-/** Accepts a value whose type lists no keys, such as `Record<string, unknown>`. It is checked when it is planned. */
-interface UntypedDocument {
-  readonly $untyped?: unknown;
-}
+/**
+ * A zone file or a services file, which is checked when it is planned. For a check by the compiler, write
+ * `satisfies ZoneFile` or `satisfies ServicesFile` after it.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- with `unknown`, a value that has an interface as its type would be refused
+type InlineDocument = Readonly<Record<string, any>>;
 
 /** The result of each operation that succeeds. */
 export interface OperationResults {

@@ -1,5 +1,5 @@
-/** `types.test.ts` compiles this file: the types of inline documents refuse mistakes, and accept what a file can say. */
-import type { OperationInputs, ZoneFile } from '../../clients/library/api.ts';
+/** A program that writes its documents inline. `ZoneFile` and `ServicesFile` refuse mistakes, and accept what a file can say. */
+import type { OperationInputs, ServicesFile, ZoneFile } from 'zonewright';
 
 const spec = {
   environment: { name: 'dev', domain: 'dev.example.com', index: 0 },
@@ -14,21 +14,29 @@ const spec = {
 };
 const containers = [{ name: 'web', image: 'web:1', port: 80, environment: { A: 1 } }];
 declare const untyped: Readonly<Record<string, unknown>>;
+declare const typed: ZoneFile;
+declare const anyObject: object;
 
 declare function createZone(input: OperationInputs['CreateZone']): void;
 declare function apply(services: OperationInputs['ApplyServices']['services']): void;
 
 createZone({ spec });
 createZone({ spec: untyped });
+createZone({ spec: typed });
+createZone({ spec: anyObject });
 createZone({ spec: { ...spec, zone: 'zone03', https: false } satisfies ZoneFile });
 // @ts-expect-error: no key of a zone file
-createZone({ spec: { regoin: 5 } });
+createZone({ spec: { regoin: 5 } satisfies ZoneFile });
 // @ts-expect-error: a misspelt key
-createZone({ spec: { ...spec, regoin: 5 } });
+createZone({ spec: { ...spec, regoin: 5 } satisfies ZoneFile });
 
 apply(untyped);
 apply({ web: { containers, num_instances: 'all' } });
+apply({ web: { containers, num_instances: 'all' } } satisfies ServicesFile);
 // @ts-expect-error: a misspelt key
-apply({ web: { containers, instances: 2 } });
+apply({ web: { containers, instances: 2 } } satisfies ServicesFile);
 // @ts-expect-error: not a number
-apply({ web: { containers, drain_seconds: 'two' } });
+apply({ web: { containers, drain_seconds: 'two' } } satisfies ServicesFile);
+
+export const regionOf = ({ spec: one }: OperationInputs['CreateZone']): string | undefined =>
+  one && 'region' in one ? one.region : undefined;
