@@ -1,5 +1,6 @@
 /** The registry of external programs and files that images, the sandbox and the tests need. */
 import { addOns } from './add-ons.ts';
+import { age } from './age.ts';
 import { argoRollouts } from './argo-rollouts.ts';
 import { baseRootFilesystem } from './base-root.ts';
 import { chromium } from './chromium.ts';
@@ -101,6 +102,7 @@ export const TOOLS = {
   vlagent,
   'example-images': exampleImages,
   skopeo,
+  age,
   helm,
   'add-ons': addOns,
   'metrics-server': metricsServer,

@@ -14,10 +14,14 @@ import {
 } from 'node:crypto';
 import { snapshotKeyOf, type SnapshotKey } from './snapshot-keys.ts';
 
-const VERSION_LINE = 'age-encryption.org/v1\n';
+const FORMAT_PREFIX = 'age-encryption.org/';
+const VERSION_LINE = `${FORMAT_PREFIX}v1\n`;
+/** A header up to its MAC. Each stanza is a line of arguments, and a body whose last line is shorter than 64 characters. */
+const HEADER = /^(.*\n(?:->(?: [!-~]+)+\n(?:[A-Za-z0-9+/]{64}\n)*[A-Za-z0-9+/]{0,63}\n)+---) (.{43})\n/;
 const CIPHER = 'chacha20-poly1305';
 const CHUNK_BYTES = 64 * 1024;
 const TAG_BYTES = 16;
+const FILE_KEY_BYTES = 16;
 const SALT_BYTES = 16;
 const MAX_HEADER_BYTES = 16 * 1024;
 const ZERO_NONCE = Buffer.alloc(12);
@@ -32,7 +36,7 @@ export async function* encryptStream(
   source: AsyncIterable<Uint8Array>,
   key: SnapshotKey,
 ): AsyncGenerator<Buffer, void> {
-  const [fileKey, salt] = [randomBytes(16), randomBytes(SALT_BYTES)];
+  const [fileKey, salt] = [randomBytes(FILE_KEY_BYTES), randomBytes(SALT_BYTES)];
   yield Buffer.concat([Buffer.from(headerFor(fileKey, key)), salt]);
   const payloadKey = derive(fileKey, salt, 'payload');
   for await (const { data, nonce } of chunksOf(source, CHUNK_BYTES)) yield* seal(payloadKey, nonce, data);
@@ -59,12 +63,18 @@ export async function* decryptIfEncrypted(
     yield* { [Symbol.asyncIterator]: () => iterator };
   }
   const text = head.toString('latin1', 0, MAX_HEADER_BYTES - SALT_BYTES);
-  if (!text.startsWith(VERSION_LINE)) return yield* from(0);
+  if (!text.startsWith(FORMAT_PREFIX)) return yield* from(0);
+  if (!text.startsWith(VERSION_LINE))
+    throw new DecryptionFailed(
+      `it begins with ${JSON.stringify(text.slice(0, VERSION_LINE.length))}, but only version 1 of the age format is supported`,
+    );
   const { fileKey, length } = openHeader(text, keys);
   const payloadKey = derive(fileKey, head.subarray(length, length + SALT_BYTES), 'payload');
   for await (const { data, nonce } of chunksOf(from(length + SALT_BYTES), CHUNK_BYTES + TAG_BYTES)) {
     const plain = open(payloadKey, nonce, data);
-    if (plain === undefined) throw new DecryptionFailed('the encrypted data is truncated or was changed');
+    // Only an empty file has an empty chunk.
+    if (plain === undefined || (plain.length === 0 && nonce.readUIntBE(5, 6) > 0))
+      throw new DecryptionFailed('the encrypted data is truncated or was changed');
     yield plain;
   }
 }
@@ -78,17 +88,37 @@ function headerFor(fileKey: Buffer, { publicKey }: SnapshotKey): string {
 }
 
 function openHeader(text: string, keys: readonly SnapshotKey[]): { fileKey: Buffer; length: number } {
-  const [header = '', signed = '', mac = ''] = /^(.*?\n---) ([A-Za-z0-9+/]{43})\n/s.exec(text) ?? [];
-  const fileKey = [...signed.matchAll(/^-> X25519 (\S{43})\n(\S{43})$/gm)]
-    .flatMap(([, share = '', wrapped = '']) =>
-      keys.map((key) => unwrap(key, Buffer.from(share, 'base64'), Buffer.from(wrapped, 'base64'))),
-    )
+  const [header, signed = '', mac = ''] = HEADER.exec(text) ?? [];
+  if (header === undefined) throw damagedHeader();
+  const fileKey = x25519Stanzas(signed)
+    .flatMap(({ share, wrapped }) => keys.map((key) => unwrap(key, share, wrapped)))
     .find((one) => one !== undefined);
-  if (header !== '' && fileKey === undefined) throw new NoMatchingKey('no key decrypts it');
-  if (fileKey === undefined || !timingSafeEqual(Buffer.from(headerMac(fileKey, signed)), Buffer.from(mac)))
-    throw new DecryptionFailed('the encryption header is truncated or was changed');
+  if (fileKey === undefined) throw new NoMatchingKey('no key decrypts it');
+  if (!timingSafeEqual(Buffer.from(headerMac(fileKey, signed)), Buffer.from(mac, 'latin1')))
+    throw damagedHeader();
   return { fileKey, length: header.length };
 }
+
+/** Skips the stanzas for other kinds of key. */
+function x25519Stanzas(signed: string): { share: Buffer; wrapped: Buffer }[] {
+  return [...signed.matchAll(/^-> (.+)\n([^-]*)/gm)].flatMap(([, line = '', body = '']) => {
+    const [type, ...args] = line.split(' ');
+    const wrapped = fromBase64(body.replaceAll('\n', ''));
+    if (type !== 'X25519') return [];
+    const share = fromBase64(args.join(' '));
+    if (share.length !== 32 || wrapped.length !== FILE_KEY_BYTES + TAG_BYTES) throw damagedHeader();
+    return [{ share, wrapped }];
+  });
+}
+
+/** Node's decoder ignores stray characters and bits, which age forbids. */
+function fromBase64(text: string): Buffer {
+  const bytes = Buffer.from(text, 'base64');
+  if (base64(bytes) !== text) throw damagedHeader();
+  return bytes;
+}
+
+const damagedHeader = (): Error => new DecryptionFailed('the encryption header is truncated or was changed');
 
 function unwrap(key: SnapshotKey, share: Buffer, wrapped: Buffer): Buffer | undefined {
   try {

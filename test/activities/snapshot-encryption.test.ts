@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, hash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { after, test } from 'node:test';
+import { execFileSync } from 'node:child_process';
+import { inflateSync } from 'node:zlib';
+import * as vectors from 'cctv-age';
 import {
   decryptIfEncrypted,
   DecryptionFailed,
@@ -13,6 +16,7 @@ import {
   NoMatchingKey,
 } from '../../connections/backups/age.ts';
 import { readSnapshotKeys, snapshotKeyOf } from '../../connections/backups/snapshot-keys.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 /** A key made for this test, and a file that age 1.1.1 encrypted with it. */
 const IDENTITY = 'AGE-SECRET-KEY-16WQR06WK8YNRGGWUKUU4NURDUD4K7VVR9S90WVWTTFXHPCR98MESHR3HKZ';
@@ -39,6 +43,51 @@ const decrypt = (data, keys = [key]) => buffer(decryptIfEncrypted(inPieces(data)
 test('decrypts what age encrypted, with any key of the file', async () => {
   const keys = await keysIn(`${randomBytes(32).toString('hex')}\r\n\n# the old key\n${IDENTITY}\n`);
   assert.equal(String(await decrypt(Buffer.from(FROM_AGE, 'base64'), keys)), 'a snapshot');
+});
+
+test('age decrypts what zonewright encrypts, and the reverse, at every size around a chunk boundary', async () => {
+  const program = await obtainToolByName('age');
+  const keys = await keysIn(IDENTITY);
+  const age = (mode, input) =>
+    execFileSync(program, [mode, '--identity', join(folder, 'key')], { input, maxBuffer: Infinity });
+  // The last size has over 256 chunks, so their counter needs a second byte.
+  for (const size of [0, 1, 65_535, 65_536, 65_537, 131_072, 200_000, 257 * 65_536 + 1]) {
+    const data = randomBytes(size);
+    const ours = await buffer(encryptStream(inPieces(data), keys[0]));
+    assert.ok(data.equals(age('--decrypt', ours)), `age decrypts ${size} bytes`);
+    assert.ok(data.equals(await decrypt(age('--encrypt', data), keys)), `age encrypts ${size} bytes`);
+  }
+});
+
+test('each encryption has a new ephemeral key, file key and salt', async () => {
+  const [one, other] = [await encrypt(Buffer.alloc(32)), await encrypt(Buffer.alloc(32))];
+  const share = (sealed) => Buffer.from(/X25519 (\S+)/.exec(sealed.toString('latin1'))[1], 'base64');
+  assert.notDeepEqual(share(one), share(other));
+  assert.notDeepEqual(one.subarray(HEADER - 16, HEADER), other.subarray(HEADER - 16, HEADER));
+  // With the same file key, the header of one would open the salt and payload of the other.
+  await assert.rejects(
+    decrypt(Buffer.concat([one.subarray(0, HEADER - 16), other.subarray(HEADER - 16)])),
+    DecryptionFailed,
+  );
+});
+
+test("agrees with the C2SP project's test vectors for X25519 keys", async () => {
+  const [expected, actual] = [{}, {}];
+  for (const [name, bytes] of Object.entries(vectors)) {
+    const vector = Buffer.from(bytes);
+    const end = vector.indexOf('\n\n');
+    const field = (label) => new RegExp(`^${label}: (.*)`, 'm').exec(vector.toString('utf8', 0, end))?.[1];
+    const file = field('compressed') ? inflateSync(vector.subarray(end + 2)) : vector.subarray(end + 2);
+    // An empty file counts as unencrypted.
+    if (field('armored') || !field('identity')?.startsWith('AGE-SECRET-KEY-1') || file.length === 0) continue;
+    expected[name] = field('expect') === 'success' ? field('payload') : 'refused';
+    actual[name] = await decrypt(file, await keysIn(field('identity'))).then(
+      (plain) => hash('sha256', plain),
+      (error) => (error instanceof DecryptionFailed ? 'refused' : error),
+    );
+  }
+  assert.ok(Object.keys(expected).length >= 60);
+  assert.deepEqual(actual, expected);
 });
 
 test('round-trips sizes around a chunk boundary, and passes plain data through', async () => {
