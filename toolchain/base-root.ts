@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { DEBIAN_SUITE, hostSourcesOfSuite } from './debian-archive.ts';
+import { DEBIAN_SUITE, hostSourcesOfSuite, configuredDebianMirror } from './debian-archive.ts';
 import type { ToolPackage, Tool } from './tool.ts';
 
 /** Packages of the machines' base system. cloud-init stays unconfigured without python3-cffi-backend. */
@@ -47,7 +47,8 @@ export function debianRootFilesystem(name: string, packages: readonly string[]):
       await context.obtainDependency('debian-packages');
       const options = ['--variant=minbase', `--include=${packages.join(',')}`];
       // Without sources, mmdebstrap uses Debian's default mirror.
-      const args = [options, DEBIAN_SUITE, join(folder, 'root.tar'), hostSourcesOfSuite() ?? []].flat();
+      const sources = configuredDebianMirror() ?? hostSourcesOfSuite();
+      const args = [options, DEBIAN_SUITE, join(folder, 'root.tar'), sources ?? []].flat();
       await context.run('mmdebstrap', args, {
         message: `building a Debian ${DEBIAN_SUITE} root file system`,
       });

@@ -4,13 +4,16 @@
  */
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { hash } from 'node:crypto';
 import { cacheRoot } from './cache-folder.ts';
 import { DebianError } from './debian.ts';
 import { withLock } from './lock.ts';
 import type { BuildContext } from './tool.ts';
+import { ensureCacheFolder } from './cache.ts';
 
 export const DEBIAN_SUITE = 'bookworm';
 
+const MIRROR_VARIABLE = 'ZONEWRIGHT_DEBIAN_MIRROR';
 const KEYRING = 'usr/share/keyrings/debian-archive-keyring.gpg';
 const HOST_SOURCES = ['/etc/apt/sources.list.d/debian.sources', '/etc/apt/sources.list'];
 /** Settings that are about the host's own packages. Its hooks also need root. */
@@ -35,23 +38,43 @@ export async function unpackDebianPackages(
   to: string,
   context: BuildContext,
 ): Promise<void> {
-  await unpackPackages(packages, to, context, hostSourcesOfSuite() ?? (await writeDebianSources(context)));
+  const hostSources = configuredDebianMirror() === undefined ? hostSourcesOfSuite() : undefined;
+  await unpackPackages(packages, to, context, hostSources ?? (await writeDebianSources(context)));
 }
 
-/** Writes apt sources for `DEBIAN_SUITE` on another distribution, such as Ubuntu, whose own archive has Debian's keys. */
+/** The URL of a mirror of Debian's archive. Its security updates are at the same URL, followed by `-security`. */
+export function configuredDebianMirror(): string | undefined {
+  const url = process.env[MIRROR_VARIABLE];
+  if (url && !/^(https?|file):\S+$/.test(url))
+    throw new DebianError(`${MIRROR_VARIABLE} is "${url}"; expected the URL of a Debian mirror`);
+  return url?.replace(/\/+$/, '') || undefined;
+}
+
+/**
+ * Returns the start of a line of apt sources for Debian's archive. It also works on another distribution, such as
+ * Ubuntu, whose own archive has Debian's keys, and debootstrap with its default mirror.
+ */
+export async function debianArchive(context: BuildContext): Promise<string> {
+  const configured = configuredDebianMirror();
+  const folder = join(cacheRoot(), 'apt/bootstrap');
+  const make = (partial: string): Promise<void> =>
+    unpackPackages(['debian-archive-keyring', 'debootstrap'], partial, context);
+  await ensureCacheFolder(folder, { make, onWait: () => {}, signal: context.signal });
+  const mirror =
+    configured ??
+    /^DEF_MIRROR="(\S+)"$/m.exec(readFileSync(join(folder, 'usr/sbin/debootstrap'), 'utf8'))?.[1];
+  if (mirror === undefined)
+    throw new DebianError(`debootstrap names no default mirror; set ${MIRROR_VARIABLE}`);
+  return `deb [signed-by=${join(folder, KEYRING)}] ${mirror}`;
+}
+
+/** Writes apt sources for `DEBIAN_SUITE`, and returns the file. */
 export async function writeDebianSources(context: BuildContext): Promise<string> {
-  const folder = join(cacheRoot(), 'apt/keyring');
-  const file = join(folder, 'debian.list');
-  const write = async (): Promise<void> => {
-    if (existsSync(file)) return;
-    await unpackPackages(['debian-archive-keyring'], folder, context);
-    const archive = `deb [signed-by=${join(folder, KEYRING)}] http://deb.debian.org/debian`;
-    writeFileSync(
-      file,
-      `${archive} ${DEBIAN_SUITE} main\n${archive}-security ${DEBIAN_SUITE}-security main\n`,
-    );
-  };
-  await withLock(`${folder}.lock`, write, { signal: context.signal });
+  const archive = await debianArchive(context);
+  const sources = `${archive} ${DEBIAN_SUITE} main\n${archive}-security ${DEBIAN_SUITE}-security main\n`;
+  const file = join(cacheRoot(), 'apt', `debian-${hash('sha256', sources).slice(0, 12)}.list`);
+  // Another process may be reading the file.
+  if (!existsSync(file)) writeFileSync(file, sources);
   return file;
 }
 

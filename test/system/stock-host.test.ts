@@ -25,7 +25,7 @@ import { zonewright } from '../cli/cli.ts';
 import { CHECKOUT, copyCheckout } from '../project/checkout-copy.ts';
 import { artifactPath } from '../runner/artifacts.ts';
 import { ACCELERATION } from './kernel/vm.ts';
-import { DEBIAN_SUITE, unpackPackages } from '../../toolchain/debian-archive.ts';
+import { DEBIAN_SUITE, unpackPackages, debianArchive } from '../../toolchain/debian-archive.ts';
 import { runCommand } from '../../toolchain/run.ts';
 
 const HOME = '/var/lib/zonewright/stock-host';
@@ -131,8 +131,7 @@ async function createDisk(folder: string): Promise<void> {
 /** Node crashes under the emulation of Debian 12's QEMU 7.2, so this takes the backport. Returns arguments for `env`. */
 async function unpackQemu(to: string) {
   const [sources, backports] = [`${to}.list`, `${DEBIAN_SUITE}-backports`];
-  const archive =
-    'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian';
+  const archive = await debianArchive({ run: runCommand });
   writeFileSync(sources, `${archive} ${DEBIAN_SUITE} main\n${archive} ${backports} main\n`);
   await unpackPackages(
     [`--target-release=${backports}`, 'qemu-system-x86'],

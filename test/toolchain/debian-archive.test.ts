@@ -20,5 +20,16 @@ test(
     t.after(close);
     await unpackPackages(['base-files'], join(folder, 'root'), context, await writeDebianSources(context));
     assert.match(readFileSync(join(folder, 'root/etc/debian_version'), 'utf8'), /^12\./);
+
+    process.env['ZONEWRIGHT_DEBIAN_MIRROR'] = 'https://mirror.example.com/debian/';
+    assert.match(
+      readFileSync(await writeDebianSources(context), 'utf8'),
+      /^deb \S+ https:\/\/mirror.example.com\/debian bookworm main\n.* https:\/\/mirror.example.com\/debian-security bookworm-security main\n$/,
+    );
+    process.env['ZONEWRIGHT_DEBIAN_MIRROR'] = 'mirror.example.com';
+    await assert.rejects(
+      writeDebianSources(context),
+      /ZONEWRIGHT_DEBIAN_MIRROR is "mirror.example.com"; expected the URL/,
+    );
   },
 );
