@@ -3,7 +3,6 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import type { SandboxState } from '../sandbox/state.ts';
 import { obtainToolByName } from '../toolchain/index.ts';
 import type { LaunchTarget } from './launch.ts';
@@ -62,9 +61,25 @@ export async function startPacker(build: PackerBuild): Promise<ChildProcess> {
   });
 }
 
-/** @throws {Error} with Packer's output if the build fails */
-export async function runPacker(build: PackerBuild): Promise<void> {
+/** Packer's first message after it has seen its image available. */
+const CLEAN_UP_BEGINS = 'Terminating the source AWS instance';
+
+/**
+ * @returns the `performance.now()` at which Packer had its image and began to clean up
+ * @throws {Error} with Packer's output if the build fails
+ */
+export async function runPacker(build: PackerBuild): Promise<{ readonly imageReadyAt: number }> {
   const child = await startPacker(build);
-  const [output] = await Promise.all([child.stdout && text(child.stdout), once(child, 'close')]);
-  if (child.exitCode !== 0) throw new Error(`packer build exited with ${child.exitCode}:\n${output}`);
+  let output = '';
+  let imageReadyAt: number | undefined;
+  child.stdout?.on('data', (chunk: Buffer) => {
+    output += chunk.toString();
+    if (output.includes(CLEAN_UP_BEGINS)) imageReadyAt ??= performance.now();
+  });
+  await once(child, 'close');
+  if (child.exitCode !== 0 || imageReadyAt === undefined)
+    throw new Error(
+      `packer build exited with ${child.exitCode}; expected 0 and "${CLEAN_UP_BEGINS}":\n${output}`,
+    );
+  return { imageReadyAt };
 }

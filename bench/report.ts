@@ -18,8 +18,8 @@ const INTRODUCTION = `# Benchmarks
 Every figure comes from one Linux computer. **Nothing has been measured on AWS**, where machines boot and API calls return at
 other speeds. A section that names a benchmark shows medians of runs on an otherwise idle computer, and baselines from the same
 runs. It gives the month, the release in development, the hardware and the number of samples. The load average
-at the start includes the end of the benchmark that ran before. A figure that misses the project's target
-says so. The sections from [First start](#first-start) on come from single runs, mostly of tests, so treat their times as rough.
+at the start includes the end of the benchmark that ran before.
+The sections from [First start](#first-start) on come from single runs, mostly of tests, so treat their times as rough.
 
 ![Time and failed requests of a rollout with zonewright, a Deployment and Argo Rollouts](../pictures/benchmarks.svg)
 
@@ -85,12 +85,8 @@ function renderTable([head = [], ...rows]: readonly (readonly string[])[]): stri
   return [head, alignment, ...rows].map((cells) => `| ${cells.join(' | ')} |\n`).join('');
 }
 
-function renderFigure(figure: Omit<Figure, 'samples'> | undefined): string {
-  if (figure === undefined) return 'not measured';
-  const { median: value, unit, target } = figure;
-  const miss = target !== undefined && value > target ? ` (misses target: ${formatValue(target, unit)})` : '';
-  return `${formatValue(value, unit)}${miss}`;
-}
+const renderFigure = (figure: Figure | undefined): string =>
+  figure === undefined ? 'not measured' : formatValue(figure.median, figure.unit);
 
 /** Formats all measurements of a run for the terminal, each with its ratio to its baseline if it has one. */
 export function formatResult({ bench, measurements }: BenchResult): string {
@@ -100,7 +96,10 @@ export function formatResult({ bench, measurements }: BenchResult): string {
       ({ name, group }) => name === measurement.baseline && group === measurement.group,
     );
     const ratio = baseline ? `, ${(value / median(baseline.values)).toFixed(2)} × baseline` : '';
-    return `${bench}: ${measurementKey(measurement)}: ${renderFigure({ ...measurement, median: value })}${ratio}`;
+    const { unit, target } = measurement;
+    const miss =
+      target !== undefined && value > target ? ` (misses target: ${formatValue(target, unit)})` : '';
+    return `${bench}: ${measurementKey(measurement)}: ${formatValue(value, unit)}${miss}${ratio}`;
   };
   return measurements.map(line).join('\n');
 }

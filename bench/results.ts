@@ -10,7 +10,6 @@ export interface Figure {
   readonly median: number;
   readonly unit: Unit;
   readonly samples: number;
-  readonly target?: number;
 }
 
 export interface Entry {
@@ -47,14 +46,13 @@ export function saveResult(result: BenchResult, file = RESULTS_FILE): void {
   const { bench, release, startedAt, computer, load, measurements } = result;
   const figures: Record<string, Figure> = {};
   for (const measurement of measurements) {
-    const { values, unit, target } = measurement;
+    const { values, unit } = measurement;
     const key = measurementKey(measurement);
     if (!publishedKeys(bench).includes(key)) continue;
     figures[key] = {
       median: Number(median(values).toFixed(3)),
       unit,
       samples: values.length,
-      ...(target === undefined ? {} : { target }),
     };
   }
   const entry: Entry = {

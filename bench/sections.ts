@@ -145,17 +145,17 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   bake: {
     method:
-      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and IAM policy, and boots the new image to test it. Its time runs from the start of the command until the image can be used, without that test; its calls include everything. Packer's time is that of the whole command. Calls are all that the emulator received during the build, except those of machines. In one more build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
+      "Builds an image that adds one file, with zonewright and with Debian's Packer 1.6 (`amazon-ebs`), against the same emulator. Both run the script from user data, without SSH. Packer is given a subnet and polls every 2 s instead of every 15 s. zonewright creates its own network and IAM policy, and boots the new image to test it. Packer does not test its image. All times count from the start of the command. An image is usable when the tool has seen it available and, for zonewright, has tagged it as tested. Both commands then clean up before they return. Calls are all that the emulator received during the build, except those of machines. In one more build, the tool is killed with `kill -9` one second after it has launched its instance. Then Packer is run again, and zonewright's Temporal workers are restarted.",
     tables: [
       columnPerGroup(same('zonewright', 'Packer'), {
-        ...same('time', 'S3 calls', 'other AWS calls'),
+        ...same('until the image is usable', 'whole command', 'S3 calls', 'other AWS calls'),
         'instances left behind after the kill': 'instances left',
         'other resources left behind after the kill': 'other resources left',
       }),
       list('zonewright', {
-        ...same('ratio to Packer'),
-        'not counted: the boot test': 'zonewright/boot test',
-        'not counted: cleaning up, while the image is already usable': 'zonewright/cleaning up',
+        'ratio to Packer, until the image is usable': 'ratio until usable',
+        'ratio to Packer, whole command': 'ratio of the whole command',
+        'the boot test, which both times include': 'zonewright/boot test',
       }),
     ],
   },

@@ -23,10 +23,16 @@ const RESULTS = new Set(['image', 'snapshot', 's3-prefix']);
 
 type Resource = Pick<InventoryItem, 'kind' | 'id'>;
 
+/** Both times count from the start of the command. */
+interface BuildSeconds {
+  readonly untilUsable: number;
+  readonly wholeCommand: number;
+}
+
 interface ImageBuilder {
   readonly name: string;
-  /** Builds an image that differs from all others by `label`, and returns the seconds that this took. */
-  build(label: string): Promise<number>;
+  /** Builds an image that differs from all others by `label`, and says how long that took. */
+  build(label: string): Promise<BuildSeconds>;
   /** Starts a build, kills the tool with SIGKILL once `moment` has passed, and then finishes the build as its user would. */
   buildWithKill(label: string, moment: () => Promise<void>): Promise<void>;
 }
@@ -47,8 +53,10 @@ export const bake: Bench = {
         const [baseline, own] = [packer(state, target, folder), zonewright(folder, figures)];
         for (let round = 1; round <= repeat; round++) {
           const ofPacker = await measureBuild(state, baseline, `whole-${round}`, figures);
-          const ratio = (await measureBuild(state, own, `whole-${round}`, figures)) / ofPacker;
-          figures.add('ratio to Packer', ratio, { unit: 'times', target: 1.3 });
+          const ofOwn = await measureBuild(state, own, `whole-${round}`, figures);
+          const unit = 'times';
+          figures.add('ratio until usable', ofOwn.untilUsable / ofPacker.untilUsable, { unit, target: 1.3 });
+          figures.add('ratio of the whole command', ofOwn.wholeCommand / ofPacker.wholeCommand, { unit });
           say(`${round} of ${repeat}`);
         }
         for (const tool of [baseline, own]) await measureKill(state, tool, 'killed', figures);
@@ -65,11 +73,12 @@ async function measureBuild(
   tool: ImageBuilder,
   label: string,
   figures: Measurements,
-): Promise<number> {
+): Promise<BuildSeconds> {
   const group = tool.name;
   const before = lastSequence(await callsSince(state, 0));
   const seconds = await tool.build(label);
-  figures.add('time', seconds, { unit: 's', group });
+  figures.add('until the image is usable', seconds.untilUsable, { unit: 's', group });
+  figures.add('whole command', seconds.wholeCommand, { unit: 's', group });
   const { s3, others } = ownCalls(await callsSince(state, before));
   figures.add('S3 calls', s3, { unit: 'calls', group });
   figures.add('other AWS calls', others, { unit: 'calls', group });
@@ -119,8 +128,8 @@ function packer(state: SandboxState, target: LaunchTarget, folder: string): Imag
     name: 'Packer',
     async build(label) {
       const began = performance.now();
-      await runPacker(buildOf(label));
-      return (performance.now() - began) / 1000;
+      const { imageReadyAt } = await runPacker(buildOf(label));
+      return { untilUsable: (imageReadyAt - began) / 1000, wholeCommand: (performance.now() - began) / 1000 };
     },
     async buildWithKill(label, moment) {
       const { pid } = await startPacker(buildOf(label));
@@ -148,12 +157,8 @@ function zonewright(folder: string, figures: Measurements): ImageBuilder {
       const operation = await latestOperation('BakeAmi');
       const tagging = operation.activities.find(({ type }) => type === 'image-verification.create');
       if (tagging === undefined) throw new Error(`${operation.workflowId} has verified no image`);
-      const untilUsable = operation.began + tagging.to - began;
-      const bootTest = stage(operation, BOOT_TEST) ?? 0;
-      const about = { unit: 's', group: name } as const;
-      figures.add('boot test', bootTest, about);
-      figures.add('cleaning up', seconds - untilUsable, about);
-      return untilUsable - bootTest;
+      figures.add('boot test', stage(operation, BOOT_TEST) ?? 0, { unit: 's', group: name });
+      return { untilUsable: operation.began + tagging.to - began, wholeCommand: seconds };
     },
     async buildWithKill(label, moment) {
       const { stdout } = await runCli([...bakeCommand(label), '--detach']);
