@@ -1,11 +1,48 @@
-import { once } from 'node:events';
-import { createServer, type AddressInfo } from 'node:net';
+/** Finds ports for programs that are started later, and so cannot ask the kernel for any free port themselves. */
+import { randomInt } from 'node:crypto';
+import { createServer, type ListenOptions, type Server } from 'node:net';
 
-/** Finds a free local port, for a tunnel that only this process uses. */
+/**
+ * The kernel could give a port of its ephemeral range to an outgoing connection before the program listens on it. These
+ * ports are below that range and those of sandboxes, and above those of Kubernetes' components.
+ */
+const [FIRST_PORT, END_PORT] = [11_000, 20_000];
+const ATTEMPTS = 200;
+/** Long enough for any program to start. */
+const RESERVED_MS = 10 * 60_000;
+
+/** Finds a free local port. On Linux, no zonewright process gets the same port for the next ten minutes. */
 export async function findFreeLocalPort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const port = randomInt(FIRST_PORT, END_PORT);
+    if ((await reserve(port)) && (await isFree(port))) return port;
+  }
+  throw new Error(`Cannot find a free local port from ${FIRST_PORT} to ${END_PORT - 1}`);
 }
+
+/** Holds a name in Linux's abstract socket namespace, which the kernel releases when this process ends. */
+async function reserve(port: number): Promise<boolean> {
+  if (process.platform !== 'linux') return true;
+  const reservation = await listen({ path: `\0zonewright-port-${port}` });
+  if (reservation === undefined) return false;
+  reservation.unref();
+  setTimeout(() => reservation.close(), RESERVED_MS).unref();
+  return true;
+}
+
+async function isFree(port: number): Promise<boolean> {
+  const server = await listen({ port, host: '127.0.0.1' });
+  if (server === undefined) return false;
+  await new Promise((resolve) => server.close(resolve));
+  return true;
+}
+
+/** Returns `undefined` if the address is in use. */
+const listen = (address: ListenOptions): Promise<Server | undefined> =>
+  new Promise((resolve, reject) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', (error: NodeJS.ErrnoException) =>
+      error.code === 'EADDRINUSE' ? resolve(undefined) : reject(error),
+    );
+    server.listen(address, () => resolve(server));
+  });

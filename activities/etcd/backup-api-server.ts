@@ -1,8 +1,6 @@
 /** Runs a temporary kube-apiserver on a backup, so that its Kubernetes objects can be read. */
 import { generateKeyPair, type KeyObject } from 'node:crypto';
-import { once } from 'node:events';
 import { rm, writeFile } from 'node:fs/promises';
-import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -22,6 +20,7 @@ import type { BackupAccess } from '../zone-access.ts';
 import { reportProgress } from './progress.ts';
 import { Program, scratchEtcdSocket, SnapshotRejected, withRestoredEtcd } from './scratch.ts';
 import { withDownloadedSnapshot, type StoredSnapshot } from './stored-snapshot.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 
 export interface BackupToServe {
   readonly bucket: string;
@@ -117,7 +116,7 @@ export async function withScratchApiServer<T>(
   (launch.onProgress ?? reportProgress)('starting an API server on the restored data');
   await clearAlarms(launch.etcd);
   const files = await writeFiles(launch);
-  const port = await findFreePort();
+  const port = await findFreeLocalPort();
   const kubernetes: KubernetesAccess = {
     server: `https://127.0.0.1:${port}`,
     caFile: files.certificate,
@@ -227,14 +226,6 @@ function selfSignedCertificate(key: KeyObject): string {
     ],
   };
   return x509.signCertificate(contents, key);
-}
-
-async function findFreePort(): Promise<number> {
-  const listener = createServer().listen(0, '127.0.0.1');
-  await once(listener, 'listening');
-  const { port } = listener.address() as AddressInfo;
-  await once(listener.close(), 'close');
-  return port;
 }
 
 /** Its failures say nothing certain about the backup, so none of them is a `SnapshotRejected`. */
