@@ -177,6 +177,9 @@ async function createAliasedKey(kms: KMSClient): Promise<void> {
       .send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }))
       .catch((refusal: unknown) => {
         if (cloudErrorCode(refusal) !== 'AccessDenied') throw refusal;
+        process.emitWarning(
+          `The KMS key ${KeyId} is unused, and AWS bills it; delete it with "aws kms schedule-key-deletion --key-id ${KeyId}"`,
+        );
       });
     if (!isAlreadyExists(error)) throw error;
   }
