@@ -221,6 +221,17 @@ suite('resource handlers for the network', () => {
     assert.ok(Date.now() - began >= settings.requestTimeoutMs + settings.consistencyWindowMs);
   });
 
+  test('a request that outlasts the consistency window leaves a duplicate, which is deleted with the resource', async () => {
+    const handler = vpcHandler(cloud.clients);
+    const vpc = handlerRunner('vpc', handler);
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.16.0/23' } };
+    const used = await vpc.create(input, { attempt: 2, age: 3_600_000 });
+    await handler.create(input.plan, contextOf(input.owner, 1));
+    assert.equal((await vpc.describe(input)).length, 2);
+    await retryActivity((attempt) => vpc.delete({ ...input, known: used }, { attempt }));
+    assert.deepEqual(await vpc.describe(input), []);
+  });
+
   test('names the resources that block the deletion of a VPC', async () => {
     const vpc = handlerRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };

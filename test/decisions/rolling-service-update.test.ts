@@ -144,6 +144,15 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     left: ['services/web/g2', 'services/web/traffic'],
   },
   {
+    when: 'the repair of a broken service is aborted, and the border cannot say which instances work',
+    answers: { 'service.look': inSequence(look(0), look(0), fails('GateFailed'), look(0, 3)) },
+    aborted: 'service.watch',
+    asks: { 'failure-1': NO_ANSWER },
+    then: 'Aborted',
+    message: /would stop web@4…6, but the health of the old instances is unknown/,
+    left: ['services/web/g2', 'services/web/traffic'],
+  },
+  {
     when: 'the repair of a broken service is aborted, and the user insists',
     ...repairing(0, 3),
     asks: { 'failure-1': 'continue' },

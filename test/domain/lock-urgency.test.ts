@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { format } from 'node:util';
 import { initialLockState, nextLockState } from '../../domain/lock/leases.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
-import { mustMakeWay, urgencyOf } from '../../domain/lock/urgency.ts';
+import { mustMakeWay, urgencyOf, losesLease } from '../../domain/lock/urgency.ts';
 
 let second = 0;
 const request = (operation, more = {}) => ({
@@ -79,3 +79,15 @@ for (const [type, input, holder, status, minutes, expected] of [
       );
     },
   );
+
+for (const [holder, state, request, minutes, loses] of [
+  ['RollingServiceUpdate', 'undoing', 'EtcdRestore', 2, false],
+  ['RollingServiceUpdate', 'undoing', 'EtcdRestore', 3, true],
+  ['EtcdRestore', 'running', 'EtcdRestore', 600, false],
+  ['EtcdRestore', 'undoing', 'NodeReplace', 600, false],
+  ['NodeJoin', 'undoing', 'NodeReplace', 10, true],
+  ['NodeJoin', 'running', 'NodeReplace', 600, false],
+  ['NodeJoin', 'undoing', 'RollingServiceUpdate', 600, false],
+])
+  test(`${holder} (${state}) ${loses ? 'loses' : 'keeps'} its lease after ${request} has waited ${minutes} minutes`, () =>
+    assert.equal(losesLease({ type: holder, state }, { type: request }, minutes * 60_000), loses));

@@ -113,3 +113,17 @@ test('a stand-in is on the same side of a split as its original', () => {
   assert.deepEqual(routed(0), [1, 900_000_001]);
   assert.deepEqual(routed(100), [2, 900_000_002]);
 });
+
+test('the threshold decides how much worse a release may be', () => {
+  const counts = { earlier: count('0/90000'), old: count('0/1000'), next: count('500/10000') };
+  const isRefused = (threshold) => errorRateProblem([counts], threshold, true) !== undefined;
+  assert.deepEqual([0, 4, 6, 100].map(isRefused), [true, true, false, false]);
+});
+
+test('the requests at every router count', () => {
+  const router = (earlier, next) => ({ earlier: count(earlier), old: count('0/0'), next: count(next) });
+  assert.match(
+    errorRateProblem([router('0/1000', '0/100'), router('0/1000', '100/100')], 2, true),
+    /failed 50\.0% \(100 of 200\).* old ones 0\.0% \(0 of 2000\)/,
+  );
+});

@@ -230,3 +230,14 @@ test('a database that is named after its application still starts first', async 
     ['db', 'shop'],
   );
 });
+
+test("an object with Helm's keep annotation is marked to stay when its service is removed", async () => {
+  const annotations = { 'helm.sh/resource-policy': 'keep' };
+  const kept = { ...object('ServiceAccount', 'kept'), metadata: { name: 'kept', annotations } };
+  const { web } = await read([deployment('web'), kept, object('ServiceAccount', 'other')]);
+  const accounts = web.from.objects.filter(({ kind }) => kind === 'ServiceAccount');
+  assert.deepEqual(Object.fromEntries(accounts.map(({ name, keep = false }) => [name, keep])), {
+    kept: true,
+    other: false,
+  });
+});

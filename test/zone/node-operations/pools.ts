@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import { awsProxy, good, until } from '../../system/cli.ts';
 import { kubectl } from '../../system/machines.ts';
 import type { OwnZone } from '../own-zone.ts';
+import { assertRequests } from '../../request-loss.ts';
 
 const IN_POOL = 'group.node-restriction.kubernetes.io/batch';
 const taint = (value: string) => ({ key: 'dedicated', value, effect: 'NoExecute' });
@@ -56,7 +57,6 @@ export function testPools(zone: OwnZone): void {
     await zone.update(withPool({ count: 0 }));
     assert.deepEqual(await get('nodes', IN_POOL), []);
     await zone.update({ workers, 'network.securityGroups': undefined });
-    const { failed, errors } = await load.stop();
-    assert.deepEqual([failed, errors], [0, {}]);
+    assertRequests(await load.stop(), { minSent: 200 });
   });
 }

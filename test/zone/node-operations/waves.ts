@@ -5,6 +5,7 @@ import { DAY, HOUR, MINUTE } from '../../../domain/durations.ts';
 import { good, json, operations, run, until } from '../../system/cli.ts';
 import { kubectl, machinesOf } from '../../system/machines.ts';
 import type { OwnZone } from '../own-zone.ts';
+import { assertRequests } from '../../request-loss.ts';
 
 const kube = async (zone, ...args) => kubectl(await zone.machine('border-0'), ...args);
 const taintsOf = (zone) => kube(zone, 'get', 'nodes', '-o', 'jsonpath={.items[*].spec.taints}');
@@ -55,7 +56,7 @@ export function testWaves(zone: OwnZone) {
       .update({ 'workers.0.rootVolume': { sizeGib: 42 } })
       .finally(() => load.stop());
     assert.match(stdout + stderr, /in 2 waves of up to 2/);
-    assert.equal(load.report().failed, 0, JSON.stringify(load.report()));
+    assertRequests(load.report(), { minSent: 200 });
   });
 }
 
