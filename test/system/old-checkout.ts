@@ -6,6 +6,7 @@ import { ensureCacheFolder, cacheFolderOfPackage } from '../../toolchain/cache.t
 import { envVariableForToolPath } from '../../toolchain/engine.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
+import { RELEASE_COMMITS } from '../releases/commits.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -15,12 +16,12 @@ const ROOT = join(import.meta.dirname, '../..');
  */
 const RELEASES = {
   '0.1.0': {
-    commit: '656dbbecca0fe616f276b99352f85c70aedc76f0',
     packages: ['cli-table3@0.6.5', 'listr2@9.0.5'],
     kubernetes: '1.36.3',
   },
-  '0.2.0': { commit: '5e611f96b6cb4cfaecaacb61b58ff427d313b292', packages: [], kubernetes: '1.36.3' },
-  '0.3.0': { commit: '3f1abddae289c55c9d6c7ef72053b64e5ae4cf71', packages: [], kubernetes: '1.34.3' },
+  '0.2.0': { packages: [], kubernetes: '1.36.3' },
+  '0.3.0': { packages: [], kubernetes: '1.34.3' },
+  '0.4.0': { packages: [], kubernetes: '1.34.3' },
 } as const;
 
 export type Release = keyof typeof RELEASES;
@@ -47,9 +48,13 @@ const IMAGE_TOOLS = [
  * @returns the root of the checkout
  */
 export async function obtainCheckout(release: Release): Promise<string> {
-  const { commit, packages } = RELEASES[release];
+  const { packages } = RELEASES[release];
   const modules = realpathSync(join(ROOT, 'node_modules'));
-  const folder = cacheFolderOfPackage('zonewright', release, [commit, modules, ...packages]);
+  const folder = cacheFolderOfPackage('zonewright', release, [
+    RELEASE_COMMITS[release],
+    modules,
+    ...packages,
+  ]);
   const make = async (partial: string): Promise<void> => {
     await unpack(release, partial);
     symlinkSync(modules, join(partial, 'checkout/node_modules'));
@@ -63,7 +68,7 @@ export async function obtainCheckout(release: Release): Promise<string> {
 }
 
 async function unpack(release: Release, folder: string): Promise<void> {
-  const { commit } = RELEASES[release];
+  const commit = RELEASE_COMMITS[release];
   const archive = join(folder, 'checkout.tar');
   try {
     await runCommand('git', ['archive', '--prefix=checkout/', '--output', archive, commit], { cwd: ROOT });

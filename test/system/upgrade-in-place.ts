@@ -10,6 +10,7 @@ import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import { eventually } from '../waiting.ts';
 import { kubectl, type Machine, machinesOf, powerCut } from './machines.ts';
 import type { OldRelease } from './old-release.ts';
 import { type Operation, until } from './cli.ts';
@@ -31,14 +32,25 @@ const withCanary = (text: string): string => `${text}  strategy: { canary: { ins
 
 export function testUpgradeInPlace(release: OldRelease): void {
   const { oldCli, newCli } = release;
-  const { servicesFile, withoutLoss, createZone, testRoll, testJoinAndRemoval, destroyZone } =
-    upgradeScenario(release);
+  const {
+    hasManifests,
+    writeShop,
+    servicesFile,
+    withoutLoss,
+    createZone,
+    testRoll,
+    testJoinAndRemoval,
+    destroyZone,
+  } = upgradeScenario(release);
 
   const versions = async (): Promise<WorkerVersion[]> =>
     (await newCli.json<{ versions: WorkerVersion[] }>('workers', 'versions')).versions;
 
   const watched = async (): Promise<ZoneWatchStatus | null> =>
     (await newCli.json<{ watched: ZoneWatchStatus | null }>('zone', 'show', ZONE)).watched;
+
+  const shopPage = async (): Promise<string> =>
+    (await fetch(`http://${border.publicIp}/shop/`, { headers: { connection: 'close' } })).text();
 
   let border: Machine;
   let oldVersion: string | undefined;
@@ -87,7 +99,7 @@ export function testUpgradeInPlace(release: OldRelease): void {
       '--zone',
       ZONE,
     );
-    assert.deepEqual(plan.unchanged, ['web']);
+    assert.deepEqual(plan.unchanged, hasManifests ? ['shop', 'web'] : ['web']);
   });
 
   test('the new workers accept a plan that the old CLI approved, with the default soak time spelled out', async (t) => {
@@ -96,6 +108,21 @@ export function testUpgradeInPlace(release: OldRelease): void {
   });
 
   testRoll('v3', 'v4');
+
+  if (hasManifests)
+    test("a changed ConfigMap rolls the old release's service from manifests, and it rolls back", async (t) => {
+      writeShop('v2');
+      const apply = () =>
+        newCli.good('service', 'apply', servicesFile('v4'), '--zone', ZONE, '--soak', '1s', '--yes');
+      assert.deepEqual(versionsServed(await withoutLoss(t, apply, 'shop')), ['v1', 'v2']);
+      assert.equal(await shopPage(), 'shop v2 correct-horse\n');
+      await withoutLoss(
+        t,
+        () => newCli.good('service', 'rollback', ZONE, 'shop', '--soak', '1s', '--yes'),
+        'shop',
+      );
+      assert.equal(await shopPage(), 'shop v1 correct-horse\n');
+    });
 
   test('the old schedule produces a proven backup', async () => {
     const { result } = await newCli.json<BackupDone>('schedule', 'trigger', SCHEDULE);
@@ -151,6 +178,10 @@ export function testUpgradeInPlace(release: OldRelease): void {
     assert.deepEqual((await watched())?.failed, {});
     await assertWorkers('worker-0', 'worker-2');
   });
+
+  if (hasManifests)
+    test('the service from manifests answers after the restore, with both of its first nodes gone', () =>
+      eventually(async () => assert.equal(await shopPage(), 'shop v1 correct-horse\n'), 120));
 
   test('the zone still has its first border, and is destroyed', async (t) => {
     assert.equal((await machine('border-0')).id, border.id);

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import { type LoadTestReport, startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
+import { asYaml, deployment, object, service as kubernetesService } from '../services/manifest-fixtures.ts';
 import { inventory } from './cli.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes } from './machines.ts';
 import type { Cli, OldRelease } from './old-release.ts';
@@ -14,6 +16,38 @@ export const ROLL = `roll-${ZONE}-web`;
 export const SCHEDULE = `backup-${ZONE}`;
 const REQUESTS_PER_SECOND = 50;
 const OUTLIVES_ZONE = /^(delegation-set|image|kms-key|s3-prefix|snapshot) /;
+
+const SHOP_SERVICE = `shop:
+  from: shop.yaml
+  public_endpoints: [{ name: shop, port: 8080, scheme: http }]
+`;
+
+/** An application whose pods answer with a page that they build from a ConfigMap and a Secret. */
+const shopManifests = (version: string): string =>
+  asYaml([
+    deployment('shop', {
+      container: {
+        image: 'zonewright.dev/busybox:1',
+        command: [
+          'sh',
+          '-c',
+          'echo "shop $VERSION $PASSWORD" > /www/index.html; exec httpd -f -p 8080 -h /www',
+        ],
+        envFrom: [{ configMapRef: { name: 'shop' } }, { secretRef: { name: 'shop' } }],
+        readinessProbe: { httpGet: { path: '/', port: 8080 }, periodSeconds: 1 },
+        volumeMounts: [{ name: 'www', mountPath: '/www' }],
+        securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+      },
+      pod: {
+        volumes: [{ name: 'www', emptyDir: {} }],
+        terminationGracePeriodSeconds: 1,
+        securityContext: { runAsNonRoot: true, runAsUser: 1000, seccompProfile: { type: 'RuntimeDefault' } },
+      },
+    }),
+    kubernetesService('shop'),
+    object('ConfigMap', 'shop', { data: { VERSION: version } }),
+    object('Secret', 'shop', { stringData: { PASSWORD: 'correct-horse' } }),
+  ]);
 
 export interface BackupDone {
   readonly result: { readonly backup: string; readonly verdict: string };
@@ -53,19 +87,32 @@ export function upgradeScenario(release: OldRelease) {
   process.env['ZONEWRIGHT_SANDBOX_HOME'] = release.home;
   let atStart: string[];
 
-  /** The release's example services, answering with another version. */
+  const hasManifests = !isOlderRelease(release.release, '0.4.0');
+
+  /** The release's example services, answering with another version. Since 0.4.0 they include `shop`, from manifests. */
   function servicesFile(version: string, edit = (text: string) => text): string {
     const path = join(release.home, `services-${version}.yml`);
     const example = readFileSync(release.example('services.yml'), 'utf8');
-    writeFileSync(path, edit(example.replace('web v1', `web ${version}`)));
+    writeFileSync(
+      path,
+      edit(example.replace('web v1', `web ${version}`)) + (hasManifests ? SHOP_SERVICE : ''),
+    );
     return path;
   }
 
+  /** Writes the manifests that the services file names. */
+  const writeShop = (version: string): void =>
+    writeFileSync(join(release.home, 'shop.yaml'), shopManifests(version));
+
   /** Runs `body` while the service is under load, and fails if a request does. */
-  async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadTestReport> {
+  async function withoutLoss(
+    t: TestContext,
+    body: () => Promise<unknown>,
+    service = 'web',
+  ): Promise<LoadTestReport> {
     const load = startHttpLoadGenerator({
       url: `http://${(await machine('border-0')).publicIp}/`,
-      host: `web.${ZONE}.${release.state.environmentDomain}`,
+      host: `${service}.${ZONE}.${release.state.environmentDomain}`,
       rate: REQUESTS_PER_SECOND,
       keepAlive: true,
     });
@@ -81,6 +128,7 @@ export function upgradeScenario(release: OldRelease) {
     await release.up();
     atStart = await inventory();
     await oldCli.good('zone', 'create', release.example('zone.yaml'), '--yes');
+    writeShop('v1');
     await oldCli.good('service', 'apply', servicesFile('v1'), '--zone', ZONE, '--soak', '1s', '--yes');
   }
 
@@ -109,5 +157,14 @@ export function upgradeScenario(release: OldRelease) {
     assert.deepEqual(left, []);
   }
 
-  return { servicesFile, withoutLoss, createZone, testRoll, testJoinAndRemoval, destroyZone };
+  return {
+    hasManifests,
+    writeShop,
+    servicesFile,
+    withoutLoss,
+    createZone,
+    testRoll,
+    testJoinAndRemoval,
+    destroyZone,
+  };
 }

@@ -1,0 +1,7 @@
+/** The last commit of each release, oldest first. */
+export const RELEASE_COMMITS = {
+  '0.1.0': '656dbbecca0fe616f276b99352f85c70aedc76f0',
+  '0.2.0': '5e611f96b6cb4cfaecaacb61b58ff427d313b292',
+  '0.3.0': '3f1abddae289c55c9d6c7ef72053b64e5ae4cf71',
+  '0.4.0': 'f2d30551b737093e711d631bddcd8e818ff81304',
+} as const;
