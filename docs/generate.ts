@@ -9,6 +9,7 @@ const GENERATORS = [
   'docs/pictures/architecture.ts',
   'docs/reference/generate-cli.ts',
   'docs/reference/generate-files.ts',
+  'test/runner/gate-duration.ts',
 ];
 
 for (const generator of GENERATORS)

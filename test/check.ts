@@ -1,7 +1,8 @@
 /** `npm run check`: the static checks of a checkout. */
+import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
-import { addTotals, formatTotals, ZERO_TOTALS } from './runner/report.ts';
-import type { Totals } from './runner/report.ts';
+import pMap from 'p-map';
+import { formatTotals } from './runner/report.ts';
 import { runStep } from './runner/step.ts';
 
 const root = dirname(import.meta.dirname);
@@ -19,15 +20,20 @@ const STEPS: ReadonlyArray<readonly [name: string, command: string, ...args: str
     '--report-unused-disable-directives',
   ],
   ['types', bin('tsc')],
+  ['imports of the tests', process.execPath, join(root, 'test/runner/link.ts')],
   ['workflow bundle', process.execPath, join(root, 'workers/bundle.ts')],
 ];
 
 async function main(): Promise<number> {
-  let totals: Totals = ZERO_TOTALS;
-  for (const [name, command, ...args] of STEPS) {
-    const { good } = await runStep({ name, command, args, cwd: root, print });
-    totals = addTotals(totals, { passed: good ? 1 : 0, failed: good ? 0 : 1, skipped: 0 });
-  }
+  const results = await pMap(
+    STEPS,
+    ([name, command, ...args]) => runStep({ name, command, args, cwd: root, print }),
+    {
+      concurrency: availableParallelism(),
+    },
+  );
+  const passed = results.filter(({ good }) => good).length;
+  const totals = { passed, failed: results.length - passed, skipped: 0 };
   print(formatTotals(totals));
   return totals.failed === 0 ? 0 : 1;
 }

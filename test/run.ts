@@ -16,6 +16,8 @@ import { runFiles } from './runner/run-files.ts';
 import { minutesOf, shardOf } from './runner/schedule.ts';
 import { withSharedSandbox } from './runner/shared-sandbox.ts';
 import { TestRun } from './runner/test-run.ts';
+import { GATE_PASSES } from './runner/gate-passes.ts';
+import { SLOWNESS } from './waiting.ts';
 
 const MINUTE = 60_000;
 /** One more than there are processors, because many unit tests wait for timers. Each can take a gigabyte of memory. */
@@ -87,6 +89,8 @@ function finish(run: TestRun, { suite, filters }: Options): number {
   printLeftOut(run.pending());
   print(summaryLines(run.results).join('\n'));
   const { commit, earlierCommits = [], seed } = run.record;
+  if (run.record.hasUncommittedChanges && suite === 'gate')
+    print(`${GATE_PASSES} records nothing, because the checkout has uncommitted changes`);
   if (earlierCommits.length > 0) print(`Some files passed on earlier commits: ${earlierCommits.join(', ')}`);
   if (
     (suite === 'gate' || suite === 'exhaustive') &&
@@ -131,22 +135,26 @@ async function runStages(
     seedOf: run.seedOf,
     mayStart: (file: TestFile) => performance.now() / MINUTE + minutesOf(file) <= budget,
   };
+  // These files share the processors, so their deadlines are longer.
+  process.env['ZONEWRIGHT_TEST_SLOWNESS'] = String(2 * SLOWNESS);
   await runFiles(inStage('unit'), {
     ...common,
     concurrency: PARALLEL_UNIT_TESTS,
     limitMs: (isExhaustive ? 60 : 10) * MINUTE,
   });
+  process.env['ZONEWRIGHT_TEST_SLOWNESS'] = String(SLOWNESS);
   await withSharedSandbox(root, print, async (takeDown) => {
     for (const stage of STAGES.filter((one) => one !== 'unit')) {
       for (const file of inStage(stage)) {
-        const { failed } = await runFiles([file], {
+        await runFiles([file], {
           ...common,
           concurrency: 1,
           limitMs: (isExhaustive ? 480 : Math.max(40, 2 * minutesOf(file))) * MINUTE,
           onTest: file.gateMinutes === undefined ? undefined : print,
+          // A failed file may leave a broken zone behind, which would fail the following files too.
+          afterFailure: takeDown,
         });
-        // A failed file may leave a broken zone behind, which would fail the following files too.
-        if (failed > 0 || stage === 'alone') await takeDown();
+        if (stage === 'alone') await takeDown();
       }
       await takeDown();
     }

@@ -4,11 +4,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { execFileSync } from 'node:child_process';
 import { findTests, selectTests, type TestFile } from '../runner/files.ts';
 import { parseOptions } from '../runner/options.ts';
 import { minutesOf, shardOf } from '../runner/schedule.ts';
 import { TestRun } from '../runner/test-run.ts';
 import { sampleAt } from '../sampling.ts';
+import { notPassedSince, readGatePasses } from '../runner/gate-passes.ts';
 
 delete process.env['ZONEWRIGHT_SEED'];
 const PASS = { passed: 1, failed: 0, skipped: 0, ms: 1, failures: [], skips: [], output: '' };
@@ -38,7 +40,18 @@ function project(t: TestContext) {
     t.mock.timers.tick(1_000);
     return new TestRun(root, parseOptions(['--gate', ...args]), files);
   };
-  return { write, start };
+  /** Commits everything, and forgets the runs on this computer. */
+  const commit = (year: number) => {
+    const env = { PATH: process.env['PATH'], GIT_COMMITTER_DATE: `${year}-01-01T00:00:00Z` };
+    const user = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
+    const git = (...args) =>
+      execFileSync('git', [...user, ...args], { cwd: root, env, encoding: 'utf8', stdio: 'pipe' });
+    write('.gitignore', 'test-results');
+    rmSync(join(root, 'test-results'), { recursive: true, force: true });
+    for (const args of ['init', 'add .', 'commit --allow-empty -m change']) git(...args.split(' '));
+    return git('rev-parse', 'HEAD').trim();
+  };
+  return { root, files, write, start, commit };
 }
 
 test('shards hold every gate file once, in order, and differ by less than a minute', () => {
@@ -62,6 +75,46 @@ test('a budget goes to what failed, then to what changes touch, then to what has
       .map(({ files }) => namesOf(files));
   assert.deepEqual(chosen('19'), ['d']);
   assert.deepEqual(chosen('40'), ['d', 'b nodes', 'c']);
+});
+
+test('in a fresh clone, a budget goes by the commit at which each file last passed', (t) => {
+  const { write, start, commit } = project(t);
+  commit(2020);
+  for (const name of ['b', 'd']) start().add(pathOf(name), PASS);
+  write('domain/rule.ts', 'changed');
+  commit(2021);
+  for (const name of ['a', 'c']) start().add(pathOf(name), PASS);
+  commit(2022);
+  const batches = start('--budget', '30').batches();
+  assert.deepEqual(
+    batches.map(({ reason, files }) => `${reason}: ${namesOf(files)}`),
+    ['touched by changes: b', 'not run for longest: d nodes'],
+  );
+});
+
+test('only a complete pass of a commit after the release counts for the next release', (t) => {
+  const { root, files, write, start, commit } = project(t);
+  const release = commit(2020);
+  start().add(pathOf('a'), PASS);
+  const later = commit(2021);
+  const run = start();
+  run.add(pathOf('b'), { ...PASS, skips: [{ name: 'one', reason: 'not in the sample of this seed' }] });
+  run.add(pathOf('c'), { ...PASS, skips: [{ name: 'one', reason: 'needs the optional tool zlint' }] });
+  for (const result of [PASS, FAIL]) run.add(pathOf('d'), result);
+  write('domain/rule.ts', 'changed while the file ran');
+  run.add(pathOf('nodes'), PASS);
+  assert.deepEqual(readGatePasses(root), {
+    [pathOf('a')]: release,
+    [pathOf('b')]: later,
+    [pathOf('d')]: null,
+  });
+  assert.deepEqual(notPassedSince(root, release, files), ['a', 'c', 'd', 'nodes'].map(pathOf));
+});
+
+test('gate-passes.json has an entry for each gate file, and for no other file', () => {
+  const root = join(import.meta.dirname, '../..');
+  const paths = selectTests(findTests(root), 'gate').map(({ path }) => path);
+  assert.deepEqual(Object.keys(readGatePasses(root)), paths.toSorted());
 });
 
 test('a resumed run keeps its passes, and repeats what failed, changed, was skipped or passed before it began', (t) => {

@@ -19,6 +19,9 @@ import { runFile, skippedFile } from '../runner/run-file.ts';
 import type { FileResult } from '../runner/run-file.ts';
 import { runFiles } from '../runner/run-files.ts';
 import { runStep } from '../runner/step.ts';
+import { deadlineMs } from '../waiting.ts';
+import { brokenImports } from '../runner/link.ts';
+import { gateDurationSentence, TESTING_PAGE } from '../runner/gate-duration.ts';
 
 const checkout = join(import.meta.dirname, '../..');
 const filesOf = (suite: Suite, ...filters: string[]) => selectTests(findTests(checkout), suite, filters);
@@ -289,6 +292,64 @@ test('the totals of several files are added up, and failures are printed', async
   if (marker !== undefined) process.env['NODE_TEST_CONTEXT'] = marker;
   assert.equal(formatTotals(totals), '2 passed, 1 failed');
   assert.match(printed.join('\n'), /broken here/);
+});
+
+test('a failed file is repeated once after all others, and is flaky if it then passes', async (t) => {
+  const marker = process.env['NODE_TEST_CONTEXT'];
+  delete process.env['NODE_TEST_CONTEXT'];
+  t.after(() => marker !== undefined && (process.env['NODE_TEST_CONTEXT'] = marker));
+  const log = join(root, 'attempts');
+  const logging = (name: string, check: string) =>
+    write(
+      `test/repeat/${name}.test.ts`,
+      `import { appendFileSync, readFileSync } from 'node:fs';
+      appendFileSync('${log}', '${name} ');
+      test('it', () => assert.match(readFileSync('${log}', 'utf8'), ${check}, 'not this time'));`,
+    );
+  logging('a', '/a .*a /');
+  logging('b', '/never/');
+  logging('c', '/c/');
+  const results = new Map();
+  const totals = await runFiles(selectTests(findTests(root), 'test', ['test/repeat/']), {
+    root,
+    concurrency: 1,
+    limitMs: deadlineMs(20),
+    print: () => {},
+    onResult: (path, result) => results.set(path, result),
+  });
+  assert.equal(readFileSync(log, 'utf8'), 'a b c a b ');
+  assert.equal(formatTotals(totals), '2 passed, 1 failed');
+  assert.match(
+    summaryLines(results).join('\n'),
+    /\nFlaky files.*:\n {2}test\/repeat\/a.test.ts\n.*not this time\n\nFailed files:\n {2}test\/repeat\/b.test.ts\n/,
+  );
+});
+
+test('linking finds each kind of import that Node refuses, and no error of types', async () => {
+  const project = join(root, 'linked');
+  write('linked/source.ts', 'export const there = 1; export type Shape = {};');
+  const problemsOf = async (text: string) => {
+    write('linked/test/gate.test.ts', text);
+    return (await brokenImports(project)).join('\n');
+  };
+  const fine =
+    "import { there, type Shape } from '../source.ts'; import { join as j, sep } from 'node:path';";
+  assert.equal(await problemsOf(`${fine} const text: string = there;`), '');
+  for (const [text, name] of [
+    ["import { gone } from '../source.ts'; gone();", 'gone'],
+    ["import { unused } from '../source.ts';", 'unused'],
+    ["import { Shape } from '../source.ts';", 'Shape'],
+    ["import * as all from '../source.ts'; all.gone();", 'gone'],
+    ["import '../source';", '../source'],
+    ["await import('../moved.ts');", '../moved.ts'],
+    ["import { sep, gone } from 'node:path';", 'gone'],
+    ["import 'not-installed';", 'not-installed'],
+  ])
+    assert.match(await problemsOf(text), new RegExp(`^test/gate.test.ts.*"${name}"`), text);
+});
+
+test("the manual has the gate's duration (to update it: npm run docs)", () => {
+  assert.ok(readFileSync(TESTING_PAGE, 'utf8').includes(gateDurationSentence()));
 });
 
 test('a step prints one line if it succeeds, and its full output if it fails', async () => {

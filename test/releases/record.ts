@@ -3,16 +3,20 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } fro
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
+import { recordAttachedBucket } from './record-attached.ts';
 import { recordStoredSamples } from './record-stored.ts';
 import { fileSamples, inputSamples, outputSamples, type Samples } from './samples.ts';
 import { SECTIONS } from './sections.ts';
 import { ROOT } from './surface.ts';
+import { RELEASE_COMMITS } from './commits.ts';
+import { findTests, selectTests } from '../runner/files.ts';
+import { notPassedSince } from '../runner/gate-passes.ts';
 
 /**
  * Records what today's code produces into `folder`. A recording that fails leaves nothing there.
  *
  * @param histories folder of the release's recorded histories, from which inputs and stored documents are taken
- * @throws {Error} if `folder` exists, or `histories` does not
+ * @throws {Error} if `folder` exists, if `histories` does not, or if a gate file has not passed since the previous release
  */
 export async function recordRelease(folder: string, histories: string): Promise<void> {
   const action = `Cannot record "${relative(ROOT, folder)}"`;
@@ -20,6 +24,12 @@ export async function recordRelease(folder: string, histories: string): Promise<
     throw new Error(`${action}: a release is never recorded over; raise the version in package.json`);
   if (!existsSync(histories))
     throw new Error(`${action}: it has no histories yet; run "node test/replay/record.ts" first`);
+  const [previous, commit] = Object.entries(RELEASE_COMMITS).at(-1);
+  const untested = notPassedSince(ROOT, commit, selectTests(findTests(ROOT), 'gate'));
+  if (untested.length > 0)
+    throw new Error(
+      `${action}: ${untested.length} gate files have not passed since release ${previous}; run them with "npm run gate":\n  ${untested.join('\n  ')}`,
+    );
   const samples: Samples = {
     ...inputSamples(histories),
     ...fileSamples(ROOT, FILE_SCHEMAS),
@@ -30,6 +40,7 @@ export async function recordRelease(folder: string, histories: string): Promise<
   const draft = mkdtempSync(join(tmpdir(), 'zonewright-release-'));
   try {
     await recordStoredSamples(join(draft, 'stored'), histories);
+    await recordAttachedBucket(join(draft, 'attached-cluster'));
     writeSamples(draft, samples);
     cpSync(draft, folder, { recursive: true });
   } finally {

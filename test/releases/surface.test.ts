@@ -18,6 +18,9 @@ import { recordRelease } from './record.ts';
 import { exampleUser, fieldsOfValue, type OutputSample } from './samples.ts';
 import { SECTIONS, type Section } from './sections.ts';
 import { breaksBetween, RELEASES, ROOT } from './surface.ts';
+import { RELEASE_COMMITS } from './commits.ts';
+import { findTests, selectTests } from '../runner/files.ts';
+import { notPassedSince } from '../runner/gate-passes.ts';
 
 const releases = readdirSync(RELEASES);
 const read = (path: string): string => readFileSync(join(RELEASES, path), 'utf8');
@@ -103,6 +106,26 @@ test('a release cannot be recorded before its histories', async (t) => {
   const { folder } = createTestUser(t);
   await assert.rejects(recordRelease(join(folder, 'samples'), join(folder, 'histories')), /no histories yet/);
   assert.deepEqual(readdirSync(folder), []);
+});
+
+test('a release cannot be recorded while a gate file has not passed since the previous release', async (t) => {
+  const { folder } = createTestUser(t);
+  const [previous, commit] = Object.entries(RELEASE_COMMITS).at(-1);
+  const [untested] = notPassedSince(ROOT, commit, selectTests(findTests(ROOT), 'gate'));
+  if (untested === undefined) return t.skip('the whole gate has passed');
+  await assert.rejects(recordRelease(join(folder, 'samples'), folder), ({ message }) =>
+    [`have not passed since release ${previous}`, untested].every((text) => message.includes(text)),
+  );
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+test('the commit of every earlier release is known', () => {
+  const earlier = (versions) => versions.filter((one) => one !== ZONEWRIGHT_VERSION);
+  assert.deepEqual(
+    earlier(Object.keys(RELEASE_COMMITS)),
+    earlier(releases),
+    'add it to test/releases/commits.ts',
+  );
 });
 
 test('npm run record-release refuses a version that has no histories or is already recorded', (t) => {

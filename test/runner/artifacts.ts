@@ -1,8 +1,9 @@
 /** Writes the result files of a test run to `test-results/`, which Git ignores. */
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileResult } from './run-file.ts';
+import { GATE_PASSES } from './gate-passes.ts';
+import { changedSince, headCommit } from './git.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -20,13 +21,10 @@ export interface Checkout {
 }
 
 export function readCheckout(root: string): Checkout {
-  const git = (...args: string[]) =>
-    execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trim();
-  try {
-    return { commit: git('rev-parse', 'HEAD'), hasUncommittedChanges: git('status', '--porcelain') !== '' };
-  } catch {
-    return { commit: null, hasUncommittedChanges: false };
-  }
+  const changed = changedSince(root, 'HEAD');
+  // The runner itself writes this file.
+  changed.delete(GATE_PASSES);
+  return { commit: headCommit(root) ?? null, hasUncommittedChanges: changed.size > 0 };
 }
 
 export interface RunRecord extends Checkout {
@@ -44,15 +42,17 @@ export interface RunRecord extends Checkout {
 }
 
 export function writeResults(path: string, run: RunRecord, results: ReadonlyMap<string, FileResult>): void {
-  const files = [...results].map(([file, { passed, failed, skipped, ms, failures, skips }]) => ({
-    file,
-    result: failed > 0 ? 'failed' : passed > 0 ? 'passed' : 'skipped',
-    seconds: Math.round(ms / 100) / 10,
-    passed,
-    failed,
-    skipped,
-    failures: failures.map(({ name }) => name),
-    skips,
-  }));
+  const files = [...results].map(
+    ([file, { passed, failed, skipped, ms, failures, skips, firstFailures }]) => ({
+      file,
+      result: failed > 0 ? 'failed' : firstFailures ? 'flaky' : passed > 0 ? 'passed' : 'skipped',
+      seconds: Math.round(ms / 100) / 10,
+      passed,
+      failed,
+      skipped,
+      failures: (firstFailures ?? failures).map(({ name }) => name),
+      skips,
+    }),
+  );
   writeFileSync(path, `${JSON.stringify({ ...run, files }, undefined, 2)}\n`);
 }

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { artifactPath } from './artifacts.ts';
 import type { FileResult } from './run-file.ts';
 
-export interface LastRun extends Omit<FileResult, 'failures' | 'output'> {
+export interface LastRun extends Omit<FileResult, 'failures' | 'firstFailures' | 'output'> {
   readonly at: string;
   readonly commit: string | null;
   readonly seed: string;

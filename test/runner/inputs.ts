@@ -1,5 +1,4 @@
 /** Which files a test file depends on. All paths are relative to the checkout. */
-import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
@@ -45,16 +44,3 @@ export const hashInputs = (root: string, file: string): string =>
       .map((path) => readFileSync(join(root, path), 'utf8'))
       .join('\0'),
   );
-
-/** The files that differ from the upstream branch, or else from the last commit. None outside a git repository. */
-export function changedFiles(root: string): Set<string> {
-  const git = (...args: string[]): string[] => {
-    try {
-      return execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trim().split('\n');
-    } catch {
-      return [];
-    }
-  };
-  const [base = 'HEAD'] = git('merge-base', 'HEAD', '@{upstream}');
-  return new Set([...git('diff', '--name-only', base), ...git('ls-files', '--others', '--exclude-standard')]);
-}

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import type { TestFile } from './files.ts';
 import { FileError } from './run-file.ts';
-import type { FileResult } from './run-file.ts';
+import type { Failure, FileResult } from './run-file.ts';
 
 /** The totals of a run, which are printed on its last line. */
 export interface Totals {
@@ -36,7 +36,7 @@ export function fileLine(path: string, result: FileResult): string {
   return stepLine(result.failed === 0, path, result.ms, counts.join(', '));
 }
 
-/** Formats the summary of a run: the slowest files, the skipped tests by reason, and the failed files. */
+/** Formats the summary of a run: the slowest files, the skipped tests by reason, the flaky files and the failed files. */
 export function summaryLines(results: ReadonlyMap<string, FileResult>): string[] {
   const files = [...results].map(([path, result]) => ({ path, ...result }));
   const slowest = files
@@ -50,17 +50,18 @@ export function summaryLines(results: ReadonlyMap<string, FileResult>): string[]
     ...tests.map(({ path, name }) => `    ${path}: ${name}`),
   ]);
   // CI systems often keep only the end of a log, so the summary repeats how each file first failed.
-  const failed = files
-    .filter((file) => file.failed > 0)
-    .flatMap(({ path, failures }) => [
-      `  ${path}`,
-      ...failures.slice(0, 1).map(({ name, error }) => `    ${name}: ${describe(error).split('\n', 1)[0]}`),
-    ]);
+  const withFirstFailure = (path: string, failures: readonly Failure[] = []) =>
+    failures
+      .slice(0, 1)
+      .flatMap(({ name, error }) => [`  ${path}`, `    ${name}: ${describe(error).split('\n', 1)[0]}`]);
+  const flaky = files.flatMap(({ path, firstFailures }) => withFirstFailure(path, firstFailures));
+  const failed = files.flatMap(({ path, failures }) => withFirstFailure(path, failures));
   const section = (title: string, lines: readonly string[]) =>
     lines.length > 0 ? ['', title, ...lines] : [];
   return [
     ...section('Slowest files:', slowest),
     ...section(`${skips.length} skipped:`, skipped),
+    ...section('Flaky files, which passed only when repeated alone:', flaky),
     ...section('Failed files:', failed),
     '',
   ];

@@ -21,6 +21,8 @@ export interface FileResult {
   readonly skipped: number;
   readonly ms: number;
   readonly failures: readonly Failure[];
+  /** Present if the file is flaky: it passed only when it was repeated. */
+  readonly firstFailures?: readonly Failure[];
   readonly skips: readonly Skip[];
   /** The file's stdout and stderr, interleaved in order of arrival. */
   readonly output: string;

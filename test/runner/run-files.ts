@@ -18,26 +18,42 @@ export interface RunOptions {
   readonly seedOf?: (path: string) => string;
   /** A file for which this returns false is passed over. */
   readonly mayStart?: (file: TestFile) => boolean;
-  /** Called as each file finishes. */
+  /** Cleans up after a failed attempt. */
+  readonly afterFailure?: () => Promise<void>;
+  /** Called as each file finishes, and again if it is repeated. */
   readonly onResult?: (path: string, result: FileResult) => void;
 }
 
-/** Runs every file and returns the totals. Failures are printed in full as they occur. */
+/**
+ * Runs every file, then repeats each failed file once, alone and with the same seed. Returns the totals of each file's
+ * last attempt. Failures are printed in full as they occur.
+ */
 export async function runFiles(files: readonly TestFile[], options: RunOptions): Promise<Totals> {
   const waiting = [...files];
-  let totals = ZERO_TOTALS;
+  const results = new Map<TestFile, FileResult>();
   const takeNext = async (): Promise<void> => {
-    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      if (options.mayStart?.(file) === false) continue;
-      const seed = options.seedOf?.(file.path);
-      const result = await runFile(absolute(options.root, file), options.limitMs, options.onTest, seed);
-      totals = addTotals(totals, result);
-      options.onResult?.(file.path, result);
-      options.print(fileLine(file.path, result));
-      if (result.failed > 0) options.print(failureLines(file.path, result));
-      if (result.failed > 0 && seed) options.print(`To repeat it: npm test -- ${file.path} --seed ${seed}`);
-    }
+    for (let file = waiting.shift(); file !== undefined; file = waiting.shift())
+      if (options.mayStart?.(file) !== false) results.set(file, await attempt(file, options));
   };
   await Promise.all(Array.from({ length: options.concurrency }, takeNext));
-  return totals;
+  for (const [file, first] of results) {
+    if (first.failed === 0 || options.mayStart?.(file) === false) continue;
+    options.print(`Repeating ${file.path} alone`);
+    results.set(file, await attempt(file, options, first));
+  }
+  return [...results.values()].reduce(addTotals, ZERO_TOTALS);
+}
+
+async function attempt(file: TestFile, options: RunOptions, first?: FileResult): Promise<FileResult> {
+  const seed = options.seedOf?.(file.path);
+  const own = await runFile(absolute(options.root, file), options.limitMs, options.onTest, seed);
+  const result = first && own.failed === 0 ? { ...own, firstFailures: first.failures } : own;
+  options.onResult?.(file.path, result);
+  options.print(fileLine(file.path, result));
+  if (result.failed > 0) {
+    options.print(failureLines(file.path, result));
+    if (seed) options.print(`To repeat it: npm test -- ${file.path} --seed ${seed}`);
+    await options.afterFailure?.();
+  }
+  return result;
 }

@@ -1,6 +1,5 @@
 /** Divides test files between computers, and chooses those that fit into a time budget. */
 import type { TestFile } from './files.ts';
-import type { History } from './history.ts';
 
 /** The estimates were measured with this many unit tests at once. A shard must not depend on the computer that runs it. */
 const PARALLEL_UNIT_TESTS = 3;
@@ -25,18 +24,26 @@ export interface Batch {
   readonly files: readonly TestFile[];
 }
 
+/** What is known about the last run of a file. */
+export interface Standing {
+  /** ISO 8601, or empty if the file has never run. */
+  readonly at: string;
+  readonly hasFailed: boolean;
+  /** Whether its inputs have changed since. */
+  readonly isTouched: boolean;
+}
+
 const REASONS = ['failed last time', 'touched by changes', 'not run for longest'];
 
 /** The most urgent files that fit, as batches to run in turn. Each batch keeps the original order. */
 export function fitIntoBudget(
   files: readonly TestFile[],
   minutes: number,
-  history: History,
-  isTouched: (file: TestFile) => boolean,
+  standingOf: (file: TestFile) => Standing,
 ): Batch[] {
   const ranked = files.map((file) => {
-    const { failed = 0, at = '' } = history[file.path] ?? {};
-    return { file, at, rank: failed > 0 ? 0 : isTouched(file) ? 1 : 2, fits: false };
+    const { at, hasFailed, isTouched } = standingOf(file);
+    return { file, at, rank: hasFailed ? 0 : isTouched ? 1 : 2, fits: false };
   });
   let left = minutes;
   for (const one of ranked.toSorted((a, b) => a.rank - b.rank || a.at.localeCompare(b.at))) {

@@ -3,10 +3,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { artifactPath, readCheckout, writeResults, type RunRecord } from './artifacts.ts';
 import type { TestFile } from './files.ts';
 import { addToHistory, nextSeed, readHistory, type History } from './history.ts';
-import { changedFiles, hashInputs, inputsOf } from './inputs.ts';
+import { hashInputs, inputsOf } from './inputs.ts';
 import type { Options } from './options.ts';
 import { skippedFile, type FileResult } from './run-file.ts';
-import { fitIntoBudget, type Batch } from './schedule.ts';
+import { fitIntoBudget, type Batch, type Standing } from './schedule.ts';
+import { noteGateResult, readGatePasses } from './gate-passes.ts';
+import { changedSince, timeOfCommit, upstreamCommit } from './git.ts';
 
 export class TestRun {
   readonly results = new Map<string, FileResult>();
@@ -61,13 +63,31 @@ export class TestRun {
   batches(): Batch[] {
     const { budget } = this.#options;
     if (budget === Infinity) return [{ files: this.pending() }];
-    const changed = changedFiles(this.#root);
-    return fitIntoBudget(this.pending(), budget, this.#history, ({ path }) => {
-      const last = this.#history[path];
-      return last
-        ? last.inputs !== this.#inputs.get(path)
-        : inputsOf(this.#root, path).some((one) => changed.has(one));
-    });
+    return fitIntoBudget(this.pending(), budget, this.#standings());
+  }
+
+  /** The last run on this computer counts, unless the repository records a later pass. */
+  #standings(): (file: TestFile) => Standing {
+    const [root, passes] = [this.#root, readGatePasses(this.#root)];
+    const upstream = upstreamCommit(root);
+    const commits = new Map(
+      [...new Set([upstream, ...Object.values(passes).filter(Boolean)])].map((commit) => [
+        commit,
+        { at: timeOfCommit(root, commit), changed: changedSince(root, commit) },
+      ]),
+    );
+    return ({ path }) => {
+      const [local, pass] = [this.#history[path], commits.get(passes[path])];
+      const at = pass?.at ?? '';
+      if (local && local.at > at)
+        return {
+          at: local.at,
+          hasFailed: local.failed > 0,
+          isTouched: local.inputs !== this.#inputs.get(path),
+        };
+      const { changed } = at === '' ? commits.get(upstream) : pass;
+      return { at, hasFailed: false, isTouched: inputsOf(root, path).some((one) => changed.has(one)) };
+    };
   }
 
   readonly seedOf = (path: string): string => {
@@ -84,7 +104,8 @@ export class TestRun {
   readonly add = (path: string, result: FileResult): void => {
     this.results.set(path, result);
     writeResults(this.resultsFile, this.record, this.results);
-    const { failures: _failures, output: _output, ...counts } = result;
+    this.#noteInRepository(path, result);
+    const { failures: _failures, firstFailures: _firstFailures, output: _output, ...counts } = result;
     if (counts.passed + counts.failed === 0) return;
     addToHistory(this.#root, path, {
       ...counts,
@@ -95,6 +116,15 @@ export class TestRun {
       inputs: this.#inputs.get(path) ?? '',
     });
   };
+
+  /** A result counts for a commit only if the working tree was that commit both before and after the file ran. */
+  #noteInRepository(path: string, result: FileResult): void {
+    const isGateFile = this.#files.some((file) => file.path === path && file.gateMinutes !== undefined);
+    const { commit, hasUncommittedChanges } = this.record;
+    if (!isGateFile || commit === null || hasUncommittedChanges) return;
+    const now = readCheckout(this.#root);
+    if (now.commit === commit && !now.hasUncommittedChanges) noteGateResult(this.#root, path, commit, result);
+  }
 
   finish(): void {
     const leftOut = this.pending().map(({ path }) => path);
