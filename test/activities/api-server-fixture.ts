@@ -9,6 +9,7 @@ import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
 import type { TestEtcd } from './etcd-fixture.ts';
+import { deadlineMs } from '../waiting.ts';
 
 export interface TestApiServer {
   readonly access: KubernetesAccess;
@@ -54,7 +55,7 @@ export async function startApiServer(
     await exited;
   };
   const access = { server: `https://127.0.0.1:${port}`, caFile, certFile, keyFile };
-  const signal = AbortSignal.timeout(120_000);
+  const signal = AbortSignal.timeout(deadlineMs(120));
   while (child.exitCode === null && !signal.aborted) {
     const response = await sendApiServerGetRequest(access, '/readyz', signal).catch(() => undefined);
     if (response?.status === 200) return { access, path, stop };

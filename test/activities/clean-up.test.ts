@@ -19,9 +19,10 @@ import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../workflows/environment/clean-up.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { eventually, explain, silenceSdkLogs } from '../workflows/toy-runtime.ts';
+import { explain, silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { handlerRunner, SETTINGS, uniqueOwner } from './run-handler.ts';
+import { untilValue } from '../waiting.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -89,10 +90,10 @@ suite('cleaning up after terminated operations', () => {
     const parsed = operations.BakeAmi.input.parse(input);
     const handle = await start('BakeAmi', bakeWorkflowId(parsed.content), input);
     const waits = () => explain({ handle });
-    await eventually(
+    await untilValue(
       waits,
       ({ waits: all }) => all.some(({ what }) => what.startsWith('builder')),
-      TIMEOUT_MS,
+      TIMEOUT_MS / 1_000,
     );
     return handle;
   }
@@ -117,10 +118,10 @@ suite('cleaning up after terminated operations', () => {
   };
 
   test('lists the leftovers of a terminated bake without deleting them', async () => {
-    const found = await eventually(
+    const found = await untilValue(
       () => cleanUp({}),
       ({ cutOff }) => cutOff.length > 0,
-      TIMEOUT_MS,
+      TIMEOUT_MS / 1_000,
     );
     assert.deepEqual(
       found.cutOff.map(({ operation, outcome }) => [operation.split('.')[0], outcome]),

@@ -13,6 +13,7 @@ import { dnsRecordValues } from '../../domain/network/dns.ts';
 import { delegationPlanLines } from '../../domain/zone/dns/delegation.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { inActivity, retryActivity } from './run-handler.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 
 const SERVERS = ['ns-1.zonewright.test', 'ns-2.zonewright.test'];
 
@@ -49,7 +50,7 @@ suite('DNS checks', () => {
     await retryActivity(() => lookup().resolve('ns1.prod.example.com', 'A', signal));
   };
   before(async () => {
-    port = await freeDatagramPort();
+    port = await findFreeLocalPort();
   });
   after(async () => {
     await stop(server);
@@ -169,12 +170,4 @@ async function stop(server: ChildProcess | undefined): Promise<void> {
   if (!server || server.exitCode !== null || server.signalCode !== null) return;
   server.kill();
   await once(server, 'exit');
-}
-
-async function freeDatagramPort(): Promise<number> {
-  const socket = createSocket('udp4').bind(0, '127.0.0.1');
-  await once(socket, 'listening');
-  const { port } = socket.address();
-  socket.close();
-  return port;
 }

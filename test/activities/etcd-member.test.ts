@@ -19,8 +19,9 @@ import {
   uniqueOwner,
   retryActivity,
 } from './run-handler.ts';
+import { deadlineMs } from '../waiting.ts';
 
-suite('etcd membership', { timeout: 180_000 }, () => {
+suite('etcd membership', { timeout: deadlineMs(180) }, () => {
   let etcd: EtcdCluster;
   before(async () => {
     etcd = await openEtcdCluster(4);

@@ -8,7 +8,7 @@ import { createAwsHandlers } from '../../activities/index.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { speedUpProfile, SIMULATED_AWS_PROFILES, type AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
-import { clientSettings, errorCodeOf, until, instanceCredentials } from '../sandbox/aws-proxy-fixture.ts';
+import { clientSettings, errorCodeOf, instanceCredentials } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   handlerRunner,
@@ -17,6 +17,7 @@ import {
   retryActivity,
   type HandlerRunner,
 } from './run-handler.ts';
+import { untilValue } from '../waiting.ts';
 
 /** Scales AWS's delays and our timeouts alike, so a timeout that is too short in production is too short here. */
 const SPEED = 30;
@@ -128,7 +129,7 @@ suite('resource handlers in a hostile account', () => {
     const reader = new S3Client({ ...clientSettings(cloud.front, credentials), forcePathStyle: true });
     const read = () => errorCodeOf(reader.send(new GetObjectCommand(object)));
     assert.equal(await read(), 'AccessDenied');
-    await until(async () => (await read()) === 'no error');
+    await untilValue(async () => (await read()) === 'no error');
     reader.destroy();
     for (const undo of undos.splice(0)) await undo();
   });

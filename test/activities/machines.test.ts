@@ -34,9 +34,9 @@ import { imageQueries } from '../../activities/image/image-queries.ts';
 import { instanceQueries } from '../../activities/machine/machine-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
-import { until } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-handler.ts';
+import { untilValue } from '../waiting.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({
@@ -278,7 +278,7 @@ suite('resource handlers for machines', () => {
       const { id, privateIp } = await retryActivity((attempt) => instances.create(machine, { attempt }));
       assert.equal(privateIp, '10.8.0.40');
       ids.push(id);
-      await until(async () => front.machines.attached.length === ids.length);
+      await untilValue(async () => front.machines.attached.length === ids.length);
       // Attached resources cannot be deleted, and are not leftovers of the instance's operation.
       await assert.rejects(volumes.delete(disk), { type: 'NotYet' });
       await assert.rejects(interfaces.delete(interfaceInput), { type: 'NotYet' });

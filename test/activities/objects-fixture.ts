@@ -6,6 +6,7 @@ import { sendApiServerGetRequest, type KubernetesAccess } from '../../activities
 import { createCollectionClient, type ResourceType } from '../../activities/cloud/kubernetes/collections.ts';
 import { kindOf, type ClusterObject } from '../../domain/objects/object.ts';
 import { startControlPlane } from './control-plane.ts';
+import { untilValue } from '../waiting.ts';
 
 export const { signal } = new AbortController();
 
@@ -13,7 +14,7 @@ export type TestCluster = Awaited<ReturnType<typeof startCluster>>;
 
 async function waitUntilReady(access: KubernetesAccess): Promise<void> {
   const status = () => sendApiServerGetRequest(access, '/readyz', signal).catch(() => undefined);
-  while ((await status())?.status !== 200) await sleep(200);
+  await untilValue(async () => (await status())?.status === 200, Boolean, 120, 200);
 }
 
 /** Starts etcd and an API server. No controller runs. Objects are named as in plans: `ConfigMap shop/prices`. */

@@ -17,6 +17,7 @@ import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { uniqueOwner } from './run-handler.ts';
 import type { ActivityCall, ActivityBatch } from './standing-worker.ts';
+import { untilValue } from '../waiting.ts';
 
 const { signal } = new AbortController();
 const fence: Fence = { zone: 'zone03', epoch: 1, number: 1, operation: 'roll.1' };
@@ -98,7 +99,7 @@ suite('a paused Temporal worker', () => {
     isHeld = true;
     let hasEnded = false;
     const performed = perform(orders).finally(() => (hasEnded = true));
-    while (held.length < orders.length && !hasEnded) await sleep(20);
+    await untilValue(() => held.length >= orders.length || hasEnded, Boolean, 120, 20);
     worker.kill('SIGSTOP');
     isHeld = false;
     for (const answer of held.splice(0)) answer();

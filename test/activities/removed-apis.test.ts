@@ -8,6 +8,7 @@ import { startResettingServer } from '../requests/refusing-servers.ts';
 import { startApiServer, type TestApiServer } from './api-server-fixture.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { inActivity } from './run-handler.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const [OLD, NEW] = ['1.33.4', '1.34.3'];
 const GROUP = 'admissionregistration.k8s.io';
@@ -30,7 +31,7 @@ after(async () => {
   await etcd?.stop();
 });
 
-const api = () => createCollectionClient(server.access, AbortSignal.timeout(60_000));
+const api = () => createCollectionClient(server.access, AbortSignal.timeout(deadlineMs(60)));
 const findUses = (version: string, servers = [server.access.server]) =>
   inActivity(() =>
     removedApiQueries(server.access)['apis.removed']({ version, kinds: kindsRemovedBy(version), servers }),

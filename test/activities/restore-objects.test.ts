@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
@@ -24,6 +23,7 @@ import {
   type TestCluster,
 } from './objects-fixture.ts';
 import { inActivity } from './run-handler.ts';
+import { untilValue } from '../waiting.ts';
 
 const PASSWORD = 'correct-horse-battery';
 
@@ -428,7 +428,7 @@ test('a restore stops when it loses the zone lock, and the next attempt writes o
   const { core } = connectKubernetes(other.access.kubernetes, signal);
   const written = async () => (await core.listNamespacedConfigMap({ namespace: 'resumed' })).items.length;
   // The last permitted requests may still be in flight.
-  while ((await written()) < 99) await sleep(50);
+  await untilValue(async () => (await written()) >= 99, Boolean, 120, 50);
   await other.patch('ConfigMap resumed/map-0', { data: { value: 'changed by its application' } });
 
   const outcome = await withMutationGuard(allowing(Infinity), () => write(backup, plan, 'same.1'));

@@ -37,7 +37,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createRecordedMachines } from './known-machine.ts';
 import { handlerRunner, inActivity, uniqueOwner } from './run-handler.ts';

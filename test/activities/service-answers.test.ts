@@ -14,7 +14,7 @@ import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
 import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-answers-'));
 const backend = createServer(({ url }, response) =>

@@ -36,9 +36,9 @@ import {
 } from '../../domain/services/kubernetes/objects.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { eventually } from '../agents/router-fixture.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
+import { until } from '../waiting.ts';
 
 const BORDER = 'i-0b0';
 const signal = new AbortController().signal;
@@ -222,7 +222,12 @@ suite('services on a real API server and etcd', () => {
     };
     const watch = new InstancePodWatch({ access, signal: t.signal }, { service: 'cut' }, () => {});
     const sees = (count: number) =>
-      eventually(async () => (await watch.read().catch(() => undefined))?.length === count, `${count} pods`);
+      until(
+        `${count} pods`,
+        10,
+        async () => (await watch.read().catch(() => undefined))?.length === count,
+        20,
+      );
     await sees(0);
     await createPods('cut', 1, [1]);
     await sees(1);

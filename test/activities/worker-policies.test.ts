@@ -28,14 +28,7 @@ import {
   createBuilderRole,
 } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import {
-  ACCOUNT,
-  ADMIN,
-  REGION,
-  instanceCredentials,
-  errorCodeOf,
-  until,
-} from '../sandbox/aws-proxy-fixture.ts';
+import { ACCOUNT, ADMIN, REGION, instanceCredentials, errorCodeOf } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   deleteUntilGone,
@@ -48,6 +41,7 @@ import {
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { builderPolicyHandler } from '../../activities/iam/builder-policy-handler.ts';
 import { findBuilderProfile } from '../../activities/cloud/aws/builder-role.ts';
+import { untilValue } from '../waiting.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';
@@ -248,10 +242,7 @@ test('terminating an untagged instance is denied while it runs, and "not found" 
     new EC2.TerminateInstancesCommand({ InstanceIds: [Instances?.[0]?.InstanceId ?? ''] });
   assert.equal(await errorCodeOf(ec2.send(terminate())), 'UnauthorizedOperation');
   await admin.send(terminate());
-  await until(
-    async () => (await errorCodeOf(ec2.send(terminate()))) === 'InvalidInstanceID.NotFound',
-    20_000,
-  );
+  await untilValue(async () => (await errorCodeOf(ec2.send(terminate()))) === 'InvalidInstanceID.NotFound');
 });
 
 suite('AWS calls other services as the caller', () => {

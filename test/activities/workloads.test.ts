@@ -6,7 +6,7 @@ import { fetch } from 'undici';
 import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { OUTDATED_TAINT, taintMutations } from '../../activities/node/taint-mutations.ts';
 import { workloadQueries } from '../../activities/node/workload-queries.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { startControlPlane } from './control-plane.ts';
 import { inActivity } from './run-handler.ts';
 

@@ -15,7 +15,7 @@ import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { DOMAIN } from './machine-fixture.ts';
-import { eventually } from './router-fixture.ts';
+import { until } from '../waiting.ts';
 
 /** Creates a server key and certificate with the same signing code as machine certificates. */
 export async function createServerKeyPair(
@@ -87,9 +87,11 @@ export class TestAcme {
     await acme.#run(await obtainToolByName('pebble'), config);
     acme.directory = `https://localhost:${port}/dir`;
     acme.authority = own.certificatePem;
-    acme.root = await eventually(
-      () => fetchHttps(`https://localhost:${management}/roots/0`, own.certificatePem).catch(() => undefined),
+    acme.root = await until(
       'Pebble is ready',
+      10,
+      () => fetchHttps(`https://localhost:${management}/roots/0`, own.certificatePem).catch(() => undefined),
+      20,
     );
     return acme;
   }

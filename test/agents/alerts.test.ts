@@ -15,8 +15,8 @@ import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { ALERTMANAGER_FILES } from '../../domain/machines/alerts.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { machineConfig } from './machine-fixture.ts';
-import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 /** Starts a webhook receiver that records the name and status of each alert. */
 async function startReceiver(t: TestContext) {
@@ -61,17 +61,18 @@ async function startAlertmanager(t: TestContext, alerts: object): Promise<string
     await ended;
     rmSync(folder, { recursive: true });
   });
-  await eventually(
-    () => fetch(`http://${address}/-/ready`).catch(() => undefined),
+  await until(
     'Alertmanager is ready',
-    60_000,
+    60,
+    () => fetch(`http://${address}/-/ready`).catch(() => undefined),
+    20,
   );
   return `http://${address}/api/v2/alerts`;
 }
 
 test(
   'each receiver in the zone file gets the firing alerts of its severity',
-  { timeout: 120_000 },
+  { timeout: deadlineMs(120) },
   async (t) => {
     const [everything, pages] = [await startReceiver(t), await startReceiver(t)];
     const url = await startAlertmanager(t, [
@@ -85,10 +86,11 @@ test(
     const headers = { 'content-type': 'application/json' };
     const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(alerts) });
     assert.equal(response.status, 200);
-    await eventually(
-      async () => everything.heard.length === 2 && pages.heard.length === 1,
+    await until(
       'both receivers have their alerts',
-      60_000,
+      60,
+      async () => everything.heard.length === 2 && pages.heard.length === 1,
+      20,
     );
     assert.deepEqual(everything.heard.toSorted(), ['DiskFull firing', 'MachineSilent firing']);
     assert.deepEqual(pages.heard, ['MachineSilent firing']);

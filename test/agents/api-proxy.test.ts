@@ -18,27 +18,31 @@ import { apiProxyConfig } from '../../agents/configs/api-proxy.ts';
 import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { DOMAIN, machineConfig, makeRoot, SERVICE_CIDR } from './machine-fixture.ts';
 
 const SLOTS = ['172.16.0.70', '172.16.0.134', '172.16.0.198'];
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('the API server proxy routes to live directors and avoids dead ones', { timeout: 120_000 }, () => {
-    const addresses = SLOTS.map((address) => `ip addr add ${address}/32 dev lo`).join(' && ');
-    const inside = `ip link set lo up && ${addresses} && exec "$0" --test "$1"`;
-    const { status, stdout } = spawnSync(
-      'unshare',
-      ['--net', 'sh', '-c', inside, process.execPath, import.meta.filename],
-      {
-        env: { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined },
-        encoding: 'utf8',
-      },
-    );
-    assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 7/);
-  });
+  test(
+    'the API server proxy routes to live directors and avoids dead ones',
+    { timeout: deadlineMs(120) },
+    () => {
+      const addresses = SLOTS.map((address) => `ip addr add ${address}/32 dev lo`).join(' && ');
+      const inside = `ip link set lo up && ${addresses} && exec "$0" --test "$1"`;
+      const { status, stdout } = spawnSync(
+        'unshare',
+        ['--net', 'sh', '-c', inside, process.execPath, import.meta.filename],
+        {
+          env: { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined },
+          encoding: 'utf8',
+        },
+      );
+      assert.equal(status, 0, stdout);
+      assert.match(stdout, /pass 7/);
+    },
+  );
 } else {
   insideNamespace();
 }
@@ -82,7 +86,7 @@ function insideNamespace(): void {
   /** Opens a new connection, as a kubelet would, and returns the name of the director that responds. */
   const sendRequest = (): Promise<string> =>
     new Promise((resolve, reject) => {
-      const options = { ca: authority.certificatePem, agent: false as const, timeout: 10_000 };
+      const options = { ca: authority.certificatePem, agent: false as const, timeout: deadlineMs(10) };
       const asked = request('https://127.0.0.1:6443/api', options, (answer) => {
         let text = '';
         answer.on('data', (part: Buffer) => (text += part.toString()));

@@ -16,7 +16,7 @@ import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { createReaderRole, readWithDefaultCredentials } from '../activities/web-identity.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { machineConfig } from './machine-fixture.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
@@ -66,7 +66,7 @@ const tokenOf = ({ spec }) =>
   spec.volumes.find(({ name }) => name === 'aws-iam-token')?.projected.sources[0].serviceAccountToken;
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('pods get AWS roles from a real API server', { timeout: 280_000 }, () => {
+  test('pods get AWS roles from a real API server', { timeout: deadlineMs(280) }, () => {
     const inside = `ip link set lo up && ip addr add ${PRIVATE_IP}/32 dev lo && exec "$0" --test --test-force-exit "$1"`;
     const { status, stdout } = spawnSync(
       'unshare',

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { bundleAgents } from '../../planning/recipes/bundle-agents.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-bundle-'));
 after(() => rmSync(home, { recursive: true }));
@@ -13,7 +14,7 @@ const run = (program: string) =>
   spawnSync(process.execPath, [program], {
     cwd: '/',
     encoding: 'utf8',
-    timeout: 30_000,
+    timeout: deadlineMs(30),
     // The join fetches a missing configuration from the metadata service. Keep it away from the test host's.
     env: { PATH: process.env['PATH'], AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:2' },
   });

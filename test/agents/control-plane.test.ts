@@ -14,11 +14,12 @@ import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { DOMAIN, nodeFacts, requestsIn, SERVICE_CIDR, signRequests } from './machine-fixture.ts';
 import { extraApiServerFlagNames } from '../../domain/zone/spec/component-settings.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 const PRIVATE_IP = '172.16.0.70';
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('a director joins with real etcd and Kubernetes', { timeout: 300_000 }, () => {
+  test('a director joins with real etcd and Kubernetes', { timeout: deadlineMs(300) }, () => {
     const inside = `ip link set lo up && ip addr add ${PRIVATE_IP}/32 dev lo && exec "$0" --test "$1"`;
     const { status, stdout } = spawnSync(
       'unshare',
@@ -51,7 +52,7 @@ function insideNamespace(): void {
   });
   after(() => director.stop());
 
-  test('the director becomes ready and reports it', { timeout: 120_000 }, async () => {
+  test('the director becomes ready and reports it', { timeout: deadlineMs(120) }, async () => {
     const { store } = director;
     await director.join();
     const report = joinPhaseReportSchema.parse(JSON.parse(store.objects.get(store.keys.phase) ?? ''));
@@ -65,7 +66,7 @@ function insideNamespace(): void {
 
   test(
     'the controller-manager and scheduler acquire their leases, and controllers run',
-    { timeout: 60_000 },
+    { timeout: deadlineMs(60) },
     async () => {
       const waitForOutput = async (...args: string[]): Promise<string> => {
         for (let left = 40; ; left--) {
@@ -202,7 +203,7 @@ function insideNamespace(): void {
     );
     assert.match(String(create('zonewright:operators', sets)), /created/);
     const pods = ['get', 'pods', '-l', 'app=test', '-o', 'name'];
-    while (!as('zonewright:view', ...pods).text.includes('pod/test-')) await sleep(500);
+    await untilValue(() => as('zonewright:view', ...pods).text.includes('pod/test-'), Boolean, 120, 500);
   });
 
   test('a service account can install node agents only if it is cluster-admin in the whole cluster', () => {
@@ -274,70 +275,76 @@ function insideNamespace(): void {
     }
   });
 
-  test('certificates are renewed before they expire, without any restart', { timeout: 180_000 }, async () => {
-    const { facts, running, store } = director;
-    const [lifeMs, ageMs] = [90_000, 61_000];
-    const issuedAt = new Date(Date.now() - ageMs);
-    const days = lifeMs / 86_400_000;
-    const aged = signRequests(
-      requestsIn(store),
-      director.authorities,
-      'director',
-      facts,
-      issuedAt,
-      days,
-    ).certificates;
-    const profiles = certificateProfiles({
-      domain: DOMAIN,
-      role: 'director',
-      slot: 0,
-      instanceId: facts.instanceId,
-      privateIp: PRIVATE_IP,
-      serviceCidr: SERVICE_CIDR,
-    });
-    const kept = profiles.filter(({ neededUntil }) => neededUntil === undefined);
-    const serve = (port: number) =>
-      spawnSync('openssl', ['s_client', '-connect', `${PRIVATE_IP}:${port}`], {
-        input: '',
-        encoding: 'utf8',
+  test(
+    'certificates are renewed before they expire, without any restart',
+    { timeout: deadlineMs(180) },
+    async () => {
+      const { facts, running, store } = director;
+      const [lifeMs, ageMs] = [90_000, 61_000];
+      const issuedAt = new Date(Date.now() - ageMs);
+      const days = lifeMs / 86_400_000;
+      const aged = signRequests(
+        requestsIn(store),
+        director.authorities,
+        'director',
+        facts,
+        issuedAt,
+        days,
+      ).certificates;
+      const profiles = certificateProfiles({
+        domain: DOMAIN,
+        role: 'director',
+        slot: 0,
+        instanceId: facts.instanceId,
+        privateIp: PRIVATE_IP,
+        serviceCidr: SERVICE_CIDR,
       });
-    const served = (port: number, id: string) =>
-      serve(port).stdout.includes((machineText(id) ?? 'nothing').trim().split('\n').slice(1, -1).join('\n'));
-    const machineText = (id: string) =>
-      director.machine.files.read(`${profiles.find((one) => one.id === id)?.path}.crt`);
-    const waitUntilServed = async () => {
-      for (const [port, id] of [
-        [6443, 'apiserver'],
-        [2379, 'etcd-server'],
-        [2389, 'discovery-server'],
-      ] as const)
-        while (!served(port, id)) await sleep(500);
-    };
-    for (const { id, path, owner } of kept)
-      director.machine.files.write({ path: `${path}.crt`, text: aged[id] ?? '', owner });
-    await waitUntilServed();
-    const before = new Map([...running].map(([unit, { pid }]) => [unit, pid]));
-    await director.join();
-    for (const { id } of kept) assert.notEqual(machineText(id), aged[id], id);
-    await waitUntilServed();
-    // Wait until the old certificates expire, so that any process still using one is rejected.
-    await sleep(Math.max(0, issuedAt.getTime() + lifeMs + 2_000 - Date.now()));
-    const operator = await kubeconfigOf('border', 'operator');
-    assert.equal(kubectlAs(operator, 'create', 'configmap', 'after', '-n', 'default').status, 0);
-    assert.equal(kubectlAs(operator, 'get', '--raw', '/readyz').text, 'ok');
-    const getLeaseRenewTime = [
-      '-n',
-      'kube-system',
-      'get',
-      'lease',
-      'kube-controller-manager',
-      '-o',
-      'jsonpath={.spec.renewTime}',
-    ];
-    const renewed = kubectlAs(operator, ...getLeaseRenewTime).text;
-    while (kubectlAs(operator, ...getLeaseRenewTime).text === renewed) await sleep(1_000);
-    assert.deepEqual(new Map([...running].map(([unit, { pid }]) => [unit, pid])), before);
-  });
+      const kept = profiles.filter(({ neededUntil }) => neededUntil === undefined);
+      const serve = (port: number) =>
+        spawnSync('openssl', ['s_client', '-connect', `${PRIVATE_IP}:${port}`], {
+          input: '',
+          encoding: 'utf8',
+        });
+      const served = (port: number, id: string) =>
+        serve(port).stdout.includes(
+          (machineText(id) ?? 'nothing').trim().split('\n').slice(1, -1).join('\n'),
+        );
+      const machineText = (id: string) =>
+        director.machine.files.read(`${profiles.find((one) => one.id === id)?.path}.crt`);
+      const waitUntilServed = async () => {
+        for (const [port, id] of [
+          [6443, 'apiserver'],
+          [2379, 'etcd-server'],
+          [2389, 'discovery-server'],
+        ] as const)
+          await untilValue(() => served(port, id), Boolean, 120, 500);
+      };
+      for (const { id, path, owner } of kept)
+        director.machine.files.write({ path: `${path}.crt`, text: aged[id] ?? '', owner });
+      await waitUntilServed();
+      const before = new Map([...running].map(([unit, { pid }]) => [unit, pid]));
+      await director.join();
+      for (const { id } of kept) assert.notEqual(machineText(id), aged[id], id);
+      await waitUntilServed();
+      // Wait until the old certificates expire, so that any process still using one is rejected.
+      await sleep(Math.max(0, issuedAt.getTime() + lifeMs + 2_000 - Date.now()));
+      const operator = await kubeconfigOf('border', 'operator');
+      assert.equal(kubectlAs(operator, 'create', 'configmap', 'after', '-n', 'default').status, 0);
+      assert.equal(kubectlAs(operator, 'get', '--raw', '/readyz').text, 'ok');
+      const getLeaseRenewTime = [
+        '-n',
+        'kube-system',
+        'get',
+        'lease',
+        'kube-controller-manager',
+        '-o',
+        'jsonpath={.spec.renewTime}',
+      ];
+      const renewed = kubectlAs(operator, ...getLeaseRenewTime).text;
+      await untilValue(() => kubectlAs(operator, ...getLeaseRenewTime).text !== renewed, Boolean, 120, 1_000);
+      assert.deepEqual(new Map([...running].map(([unit, { pid }]) => [unit, pid])), before);
+    },
+  );
 }
 
 const container = { name: 'test', image: 'test' };

@@ -28,8 +28,8 @@ import { parseYaml } from '../../domain/input/yaml.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { handlerRunner, inActivity, uniqueOwner } from '../activities/run-handler.ts';
 import { recordedService } from '../domain/recorded-service.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { BORDER, TestDiscovery, WORKERS } from './discovery-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/services/leader.yml');
 /** Never contacted: Kubernetes is queried only for worker node ports, and the example has none. */
@@ -99,12 +99,12 @@ suite('coordination', () => {
   test('one instance is the leader, and another takes over when it exits', async (t) => {
     await define('watch');
     const first = await instance(t);
-    assert.match(await eventually(first.leads, (text) => text !== ''), /^\/coordination\/watch\/leader\/\w+/);
+    assert.match(await untilValue(first.leads, (text) => text !== ''), /^\/coordination\/watch\/leader\/\w+/);
     const second = await instance(t);
-    await assert.rejects(eventually(second.leads, (text) => text !== '', 1_500));
+    await assert.rejects(untilValue(second.leads, (text) => text !== '', 1.5));
     first.end();
     assert.match(
-      await eventually(second.leads, (text) => text !== ''),
+      await untilValue(second.leads, (text) => text !== ''),
       /^\/coordination\/watch\/leader\/\w+/,
     );
   });

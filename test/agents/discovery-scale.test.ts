@@ -28,7 +28,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { BORDER, type TestDiscovery } from './discovery-fixture.ts';
 import { instanceAt, INSTANCES, LargeDiscovery, serviceOf, SERVICES } from './large-discovery.ts';
-import { eventually } from './router-fixture.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 /** Temporal's limit for an activity's result. */
 const MAX_PAYLOAD_BYTES = 2 * 2 ** 20;
@@ -36,7 +36,7 @@ const MAX_PAYLOAD_BYTES = 2 * 2 ** 20;
 const countHosts = (services: Iterable<{ readonly hosts: object }>): number =>
   [...services].reduce((sum, { hosts }) => sum + Object.keys(hosts).length, 0);
 
-suite('discovery with 20,000 service instances', { timeout: 170_000 }, () => {
+suite('discovery with 20,000 service instances', { timeout: deadlineMs(170) }, () => {
   let large: LargeDiscovery;
   let discovery: TestDiscovery;
   let root: Etcd3;
@@ -125,11 +125,11 @@ suite('discovery with 20,000 service instances', { timeout: 170_000 }, () => {
     const forwarding = { resolver: `${address}:${port}`, allow: ['unused.test'], deny: [] };
     writeFileSync(file, corefile({ address, port, access: names, ...forwarding }));
     children.push(spawn(await obtainToolByName('coredns'), ['-conf', file], { stdio: 'ignore' }));
-    const resolver = new Resolver({ timeout: 5_000, tries: 2 });
+    const resolver = new Resolver({ timeout: deadlineMs(5), tries: 2 });
     resolver.setServers([`${address}:${port}`]);
     const { service, number, ip } = instanceAt(INSTANCES - 1);
     const resolveInstance = () => resolver.resolve4(`${number}.${service}.zone.local`).catch(() => undefined);
-    assert.deepEqual(await eventually(resolveInstance, 'CoreDNS answers', 30_000), [ip]);
+    assert.deepEqual(await until('CoreDNS answers', 30, resolveInstance, 20), [ip]);
     assert.equal((await resolver.resolve4(`${service}.zone.local`)).length, INSTANCES / SERVICES);
   });
 

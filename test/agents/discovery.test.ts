@@ -32,12 +32,12 @@ import { inActivity, retryActivity } from '../activities/run-handler.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { BORDER, nodeOf, TestDiscovery, type WorkerName } from './discovery-fixture.ts';
-import { eventually, startUppercaseServer, TestBorder, TestInstance } from './router-fixture.ts';
+import { startUppercaseServer, TestBorder, TestInstance } from './router-fixture.ts';
 import { checkDrainProgress } from '../../activities/service/draining.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { startPresence, type PodState } from './presence-fixture.ts';
 
-suite('discovery', { timeout: 240_000 }, () => {
+suite('discovery', { timeout: deadlineMs(240) }, () => {
   let discovery: TestDiscovery;
   let border: TestBorder;
   let root: Etcd3;
@@ -80,20 +80,23 @@ suite('discovery', { timeout: 240_000 }, () => {
     Number((await root.get(`/services/${service}/scheme`).exec()).kvs[0]?.mod_revision ?? 0);
   const hosts = async (service: string) => root.getAll().prefix(`/services/${service}/hosts/`).strings();
   const routed = (service: string, numbers: readonly number[]) =>
-    eventually(
+    until(
+      `${service} is routed to ${numbers.join(', ')}`,
+      10,
       async () => {
         const actual = Object.keys(await hosts(service)).map((key) => Number(key.split('/').at(-1)));
         if (JSON.stringify(actual.toSorted((x, y) => x - y)) !== JSON.stringify(numbers)) return undefined;
         const wanted = await revisionOf(service);
         return ((await report())?.revision ?? 0) >= wanted && wanted;
       },
-      `${service} is routed to ${numbers.join(', ')}`,
+      20,
     );
   const drained = (revision: number) =>
-    eventually(
-      async () => ((await report())?.drained ?? 0) >= revision,
+    until(
       `connections older than revision ${revision} are drained`,
-      15_000,
+      15,
+      async () => ((await report())?.drained ?? 0) >= revision,
+      20,
     );
   /** Forwarding headers forged by the client. */
   const FORGED_HEADERS = { 'x-forwarded-for': '10.0.0.1', forwarded: 'for=10.0.0.1' };
@@ -123,7 +126,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       await root.delete().key(routingDefinitionKey(service));
       for (const name of ['a', 'b'] as const)
         await nodes[name].delete().prefix(`/nodes/${nodeOf(name)}/${service}/`);
-      await eventually(async () => Object.keys(await hosts(service)).length === 0, `${service} is gone`);
+      await until(`${service} is gone`, 10, async () => Object.keys(await hosts(service)).length === 0, 20);
     }
   });
 
@@ -255,20 +258,27 @@ suite('discovery', { timeout: 240_000 }, () => {
     for (const [key, value] of Object.entries(bad)) await nodes.a.put(key).value(value);
     await register('a', 'web', 1, one.address);
     await routed('web', [1]);
-    const problems = await eventually(async () => {
-      const found = JSON.parse((await root.get(ROUTING_PROBLEMS_KEY).string()) ?? '[]') as {
-        key: string;
-        reason: string;
-      }[];
-      return found.length === 5 && found;
-    }, 'problems are reported');
+    const problems = await until(
+      'problems are reported',
+      10,
+      async () => {
+        const found = JSON.parse((await root.get(ROUTING_PROBLEMS_KEY).string()) ?? '[]') as {
+          key: string;
+          reason: string;
+        }[];
+        return found.length === 5 && found;
+      },
+      20,
+    );
     assert.deepEqual(problems.map(({ key }) => key).toSorted(), Object.keys(bad).toSorted());
     assert.equal((await httpGet('web.x')).lines[0], 'one');
     one.die();
     for (const key of Object.keys(bad)) await nodes.a.delete().key(key);
-    await eventually(
-      async () => (await root.get(ROUTING_PROBLEMS_KEY).string()) === '[]',
+    await until(
       'the problems are cleared',
+      10,
+      async () => (await root.get(ROUTING_PROBLEMS_KEY).string()) === '[]',
+      20,
     );
   });
 
@@ -335,9 +345,11 @@ suite('discovery', { timeout: 240_000 }, () => {
       await nodes[name].delete().prefix(`/nodes/${nodeOf(name)}/`);
       await sleep(300);
     }
-    await eventually(
-      async () => (await root.get(staleRoutesKey('web')).string()) !== null,
+    await until(
       'the service is frozen',
+      10,
+      async () => (await root.get(staleRoutesKey('web')).string()) !== null,
+      20,
     );
     assert.equal(Object.keys(await hosts('web')).length, 2);
     const answers = new Set<string | undefined>(
@@ -435,10 +447,15 @@ suite('discovery', { timeout: 240_000 }, () => {
     assert.equal(await pid(), before);
     // At a new address it needs a reload, because the running process already has a server of that name.
     await register('a', 'web', 1, three.address);
-    await eventually(async () => {
-      const { lines } = await httpGet('web.x');
-      return lines[0] === 'three';
-    }, 'the instance responds at its new address');
+    await until(
+      'the instance responds at its new address',
+      10,
+      async () => {
+        const { lines } = await httpGet('web.x');
+        return lines[0] === 'three';
+      },
+      20,
+    );
     assert.notEqual(await pid(), before);
     for (const each of [slow, two, three]) each.die();
   });
@@ -517,9 +534,11 @@ suite('discovery', { timeout: 240_000 }, () => {
       assert.doesNotMatch(await ask(), /connection: close/i);
       const before = await pid();
       await reconnect('border-0');
-      const reloaded = await eventually(
-        async () => ((await pid()) === before ? undefined : pid()),
+      const reloaded = await until(
         'a reload',
+        10,
+        async () => ((await pid()) === before ? undefined : pid()),
+        20,
       );
       await sleep(1_000);
       assert.match(await ask(), /200 OK[\s\S]*connection: close/i);
@@ -563,10 +582,15 @@ suite('discovery', { timeout: 240_000 }, () => {
     await routed('web', [1]);
     const { port } = other.address() as { port: number };
     await define('taken', { scheme: 'tcp', hostPort: port });
-    const { error } = await eventually(async () => {
-      const found = await report();
-      return found?.error !== undefined && found;
-    }, 'the router reports the error');
+    const { error } = await until(
+      'the router reports the error',
+      10,
+      async () => {
+        const found = await report();
+        return found?.error !== undefined && found;
+      },
+      20,
+    );
     assert.match(error ?? '', new RegExp(`port ${port} is taken`));
     assert.match(
       (await readServiceRouting(rootAccess, 'taken')).unreached ?? '',
@@ -578,7 +602,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       discoveryQueries(rootAccess)['discovery.loaded']({ revision: await revisionOf('web') }),
     );
     other.close();
-    await eventually(async () => (await report())?.error === undefined, 'the router has bound the port');
+    await until('the router has bound the port', 10, async () => (await report())?.error === undefined, 20);
     assert.equal((await readServiceRouting(rootAccess, 'taken')).unreached, undefined);
     one.die();
   });
@@ -596,19 +620,19 @@ suite('discovery', { timeout: 240_000 }, () => {
     const success = [...gone, services].map((request_delete_range) => ({ request_delete_range }));
     await root.kv.txn({ compare: [], failure: [], success });
     await border.startAgents();
-    await eventually(async () => (await report())?.revision === 0, 'the router has read the empty etcd');
+    await until('the router has read the empty etcd', 10, async () => (await report())?.revision === 0, 20);
     assert.equal((await httpGet('web.x')).lines[0], 'one');
     await define('web');
     await routed('web', [1]);
     // A route that the projector deletes is still removed.
     await root.delete().key(routingDefinitionKey('web'));
-    await eventually(async () => (await httpGet('web.x')).status === 404, 'web is no longer routed');
+    await until('web is no longer routed', 10, async () => (await httpGet('web.x')).status === 404, 20);
     one.die();
   });
 
   test(
     'routes survive a restart of HAProxy and the agents while etcd is down',
-    { timeout: 60_000 },
+    { timeout: deadlineMs(60) },
     async () => {
       used.push('web');
       await define('web');
@@ -642,14 +666,19 @@ suite('discovery', { timeout: 240_000 }, () => {
     (await Scrape.of(border.metrics)).value('zonewright_router_current_timestamp_seconds') ?? Number.NaN;
 
   const retryUntilEtcdResponds = (run: () => Promise<unknown>) =>
-    eventually(async () => {
-      try {
-        await run();
-        return true;
-      } catch {
-        return undefined;
-      }
-    }, 'etcd responds again');
+    until(
+      'etcd responds again',
+      10,
+      async () => {
+        try {
+          await run();
+          return true;
+        } catch {
+          return undefined;
+        }
+      },
+      20,
+    );
 
   test('the Temporal worker waits for routers, and skips an unresponsive one after its lease and a reload period', async () => {
     const loaded = (revision: number, age: number) =>

@@ -15,10 +15,11 @@ import { ADMIN, REGION, startAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 import { createServerKeyPair, TestAcme } from './acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 import { ROUTE53_HOST, startRoute53Proxy } from './route53-proxy.ts';
+import { deadlineMs } from '../waiting.ts';
 
 test(
   'a wildcard certificate is issued and the challenge record is removed',
-  { timeout: 180_000 },
+  { timeout: deadlineMs(180) },
   async (t) => {
     const { files, remove } = makeRoot(machineConfig('border'));
     t.after(() => remove());

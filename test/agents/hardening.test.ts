@@ -29,7 +29,7 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { TestProvider } from '../activities/openid-provider.ts';
 import { inActivity, SETTINGS } from '../activities/run-handler.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { createServerKeyPair } from './acme-fixture.ts';
 import { Browser } from './browser.ts';
 import { openDirector, type Director } from './director-fixture.ts';
@@ -42,7 +42,7 @@ const CALLBACK = 'https://localhost/callback';
 const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('a hardened director runs with real etcd, Kubernetes and OpenID', { timeout: 280_000 }, () => {
+  test('a hardened director runs with real etcd, Kubernetes and OpenID', { timeout: deadlineMs(280) }, () => {
     const inside = `ip link set lo up && ip addr add ${PRIVATE_IP}/32 dev lo && exec "$0" --test --test-force-exit "$1"`;
     const { status, stdout } = spawnSync(
       'unshare',
@@ -150,7 +150,7 @@ function insideNamespace(): void {
     return { status: response.status, text };
   }
 
-  test('becomes ready while the OpenID provider is down', { timeout: 120_000 }, async () => {
+  test('becomes ready while the OpenID provider is down', { timeout: deadlineMs(120) }, async () => {
     await director.join();
     provider = await startProvider();
   });

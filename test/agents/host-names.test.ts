@@ -15,7 +15,7 @@ import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
 import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { createServerKeyPair } from './acme-fixture.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';

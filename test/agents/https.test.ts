@@ -46,14 +46,8 @@ import { Scrape } from '../workers/scrape.ts';
 import { createServerKeyPair, TestAcme } from './acme-fixture.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
-import {
-  eventually,
-  listenOnPodAddress,
-  startEcho,
-  TestBorder,
-  TestInstance,
-  WEBSOCKET,
-} from './router-fixture.ts';
+import { listenOnPodAddress, startEcho, TestBorder, TestInstance, WEBSOCKET } from './router-fixture.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 /** Border addresses by instance id. Service names resolve to the first border, other names to the second. */
 const BORDERS = { [BORDER]: '127.0.0.1', 'i-0b00000000000000b': '127.0.0.2' } as const;
@@ -71,7 +65,7 @@ const names = (port: number): string => {
   ].join('');
 };
 
-suite('HTTPS for public names', { timeout: 540_000 }, () => {
+suite('HTTPS for public names', { timeout: deadlineMs(540) }, () => {
   const machines = Object.keys(BORDERS).map(() => makeRoot(machineConfig('border')));
   const borders: TestBorder[] = [];
   const stopping = new AbortController();
@@ -184,10 +178,11 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       socket.on('error', reject);
     });
   const served = (ip: string, name: string, ms = 120_000): Promise<PeerCertificate> =>
-    eventually(
-      () => peerCertificate(ip, name).catch(() => sleep(200, undefined)),
+    until(
       `${ip} serves ${name}`,
-      ms,
+      ms / 1_000,
+      () => peerCertificate(ip, name).catch(() => sleep(200, undefined)),
+      20,
     );
   const stateOf = async (host: string): Promise<PublicCertificate> =>
     JSON.parse((await root.get(`${CERTIFICATE_STATUS_PREFIX}${host}`).string()) ?? '{}') as PublicCertificate;
@@ -231,9 +226,11 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     const late = certificateRenewalOverdueTime(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
     const readLateMetric = async () =>
       (await Scrape.of(borders[0]!.metrics)).value(RENEWAL_OVERDUE_METRIC, { certificate: WEB });
-    await eventually(
-      async () => (await readLateMetric()) === late,
+    await until(
       'the border’s metric reports when the renewal becomes overdue',
+      10,
+      async () => (await readLateMetric()) === late,
+      20,
     );
     const { error, failures, retryAt } = certificates[LOST]!;
     assert.match(error ?? '', /lost\.example\.test.*urn:ietf:params:acme:error:/);
@@ -243,10 +240,11 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     isFound = true;
     await define('web', { publicNames: [SHOP, LOST] });
     // The CA takes a minute to validate a name that it has rejected before.
-    await eventually(
-      async () => (await stateOf(LOST)).failures === 2,
+    await until(
       'the certificate is ordered again',
-      180_000,
+      180,
+      async () => (await stateOf(LOST)).failures === 2,
+      20,
     );
   });
 
@@ -296,9 +294,11 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     await register('safe', safe.address);
     await register('forged', forged.address);
     for (const name of ['safe', 'forged']) await served('127.0.0.1', `${name}.${DOMAIN}`);
-    await eventually(
-      async () => (await httpsGet(`safe.${DOMAIN}`, '/')).text === 'by TLS',
+    await until(
       'the service responds',
+      10,
+      async () => (await httpsGet(`safe.${DOMAIN}`, '/')).text === 'by TLS',
+      20,
     );
     assert.equal((await httpsGet(`forged.${DOMAIN}`, '/')).status, 503);
     // Servers that are added to a running HAProxy are verified too.
@@ -307,9 +307,11 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     for (const service of ['safe', 'forged']) {
       await register(service, (service === 'safe' ? safe : forged).address, 2);
       await node.delete().key(instanceRegistrationKey(nodeOf('a'), service, 1));
-      await eventually(
-        async () => (await loaded())?.servers.get(`service_${service}/${service}.1`)?.isOut,
+      await until(
         'the first instance is out of rotation',
+        10,
+        async () => (await loaded())?.servers.get(`service_${service}/${service}.1`)?.isOut,
+        20,
       );
     }
     assert.equal((await httpsGet(`safe.${DOMAIN}`, '/')).text, 'by TLS');
@@ -326,7 +328,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     await register('steady', web.address);
     const host = `steady.${DOMAIN}`;
     const first = await served('127.0.0.1', host);
-    await eventually(async () => (await httpsGet(host, '/')).status === 200, 'the service is routed');
+    await until('the service is routed', 10, async () => (await httpsGet(host, '/')).status === 200, 20);
     const url = `https://127.0.0.1:${port}/`;
     const loads = [true, false].map((keepAlive) =>
       // The long timeout keeps slow requests on a busy host from counting as lost.
@@ -340,26 +342,28 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     await root.delete().prefix(RECENTLY_RENEWED_PREFIX);
     aheadMs += 60_000;
     await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);
-    const { fingerprint } = await eventually(
+    const { fingerprint } = await until(
+      'the certificate is renewed',
+      60,
       async () => {
         await sleep(200);
         const state = await stateOf(host);
         return state.fingerprint !== first.fingerprint256 && state;
       },
-      'the certificate is renewed',
-      60_000,
+      20,
     );
     // With the shifted clock, the new certificate looks as old as the previous one.
     await sleep(5_000);
     assert.equal((await stateOf(host)).fingerprint, fingerprint, 'the certificate is renewed only once');
     aheadMs = 0;
-    await eventually(
+    await until(
+      'the new certificate is served',
+      30,
       async () => {
         await sleep(200);
         return (await peerCertificate('127.0.0.1', host)).fingerprint256 === fingerprint;
       },
-      'the new certificate is served',
-      30_000,
+      20,
     );
     for (const { failed, errors, succeeded } of await Promise.all(loads.map((load) => load.stop()))) {
       assert.deepEqual([failed, errors], [0, {}]);
@@ -384,7 +388,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     namedDirectory = 'https://production.example.test/directory';
     await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);
     const isReplaced = async () => (await served('127.0.0.2', host)).fingerprint256 !== first.fingerprint256;
-    await eventually(isReplaced, 'the certificate of the new directory is served', 60_000);
+    await until('the certificate of the new directory is served', 60, isReplaced, 20);
 
     // Keep the borders from ordering until the status of a deleted certificate is in place.
     await root.put(CERTIFICATE_ORDER_LOCK_KEY).value('i-0000000000000000f');

@@ -37,6 +37,7 @@ import {
   type Authorities,
   profileIds,
 } from './machine-fixture.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const YEAR_MS = 365 * 86_400_000;
 const USER_ID = 'AROAEXAMPLE:i-0123456789abcdef0';
@@ -217,7 +218,7 @@ test('a recreated machine ignores certificates for other keys and waits for its 
 
 test(
   'CSRs that were uploaded while others were being signed are uploaded again',
-  { timeout: 20_000 },
+  { timeout: deadlineMs(20) },
   async () => {
     let puts = 0;
     const signer = memoryStore((all, key) => {

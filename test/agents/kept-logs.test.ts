@@ -9,7 +9,7 @@ import type { LogLine, LogFilter } from '../../domain/logs/logs.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
 import { TestLogs, TestMachine } from './log-fixture.ts';
-import { eventually } from './router-fixture.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 const WORKER = 'i-0a1b2c3d4e5f60718';
 const never = new AbortController().signal;
@@ -18,7 +18,7 @@ const textOf = ({ from, text }: LogLine): string => `${from}: ${text}`;
 // Outside the suite, so that a build does not count against its time limit.
 await obtainAllTools(['victoria-logs', 'vlagent', 'journal-upload']);
 
-suite('zone logs', { timeout: 240_000 }, () => {
+suite('zone logs', { timeout: deadlineMs(240) }, () => {
   let logs: TestLogs;
   before(async () => {
     logs = await TestLogs.start();
@@ -33,11 +33,18 @@ suite('zone logs', { timeout: 240_000 }, () => {
     await director.write('etcd', 'the last words of etcd');
     await worker.write('kubelet', 'the last words of kubelet');
     const each = '^(first words|the last words|another service|a name|.*no room)';
-    await eventually(async () => (await found('all', { grep: each })).length === 6, 'all lines are stored');
+    await until(
+      'all lines are stored',
+      10,
+      async () => (await found('all', { grep: each })).length === 6,
+      20,
+    );
     // Pod metadata is attached about a second later.
-    await eventually(
-      async () => (await found({ service: 'web' }, {})).length === 2,
+    await until(
       'the lines are found by service',
+      10,
+      async () => (await found({ service: 'web' }, {})).length === 2,
+      20,
     );
     // Stop the machines and delete their logs: searches must be served by the store alone.
     for (const machine of [worker, director]) await machine.stop();
@@ -96,7 +103,7 @@ suite('zone logs', { timeout: 240_000 }, () => {
       stopping.signal,
     );
     await machine.write('kubelet', 'news of today');
-    await eventually(async () => received.length > 0, 'the line arrives', 30_000);
+    await until('the line arrives', 30, async () => received.length > 0, 20);
     stopping.abort();
     await following;
     assert.deepEqual(received, ['kubelet: news of today']);
@@ -144,7 +151,7 @@ test('the oldest logs are deleted at the disk limit, and the store exports metri
     await streamStoredLogs(logs.store, query, ({ text }) => days.add(text.slice(0, 1)), never);
     return [...days].toSorted().join();
   };
-  await eventually(async () => (await daysLeft()) === '1,2', 'the oldest logs are deleted', 40_000);
+  await until('the oldest logs are deleted', 40, async () => (await daysLeft()) === '1,2', 20);
   const scrape = await Scrape.of(logs.store);
   assert.ok(scrape.names.has('vl_data_size_bytes') && scrape.names.has('vl_storage_is_read_only'));
   assert.equal(scrape.value('vl_max_disk_space_usage_bytes'), 1_000_000);

@@ -5,7 +5,7 @@ import { commitInBatches, putOp } from '../../agents/discovery/transactions.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { BORDER, TestDiscovery } from './discovery-fixture.ts';
-import { eventually } from './router-fixture.ts';
+import { until } from '../waiting.ts';
 
 const NODES = 500;
 export const SERVICES = 200;
@@ -74,7 +74,7 @@ export class LargeDiscovery implements AsyncDisposable {
     const running = runRoutingTableController({ access, signal: stopping.signal });
     try {
       const countRecords = () => this.root.getAll().prefix(`${DNS_RECORDS}service-`).count();
-      await eventually(async () => (await countRecords()) === INSTANCES, 'all have DNS records', 90_000);
+      await until('all have DNS records', 90, async () => (await countRecords()) === INSTANCES, 20);
       await body();
     } finally {
       stopping.abort();
@@ -85,13 +85,13 @@ export class LargeDiscovery implements AsyncDisposable {
   /** Registers one more instance, and waits for its DNS record, which the projector writes after the route. */
   async addInstance(): Promise<void> {
     await this.root.put(EXTRA.key).value(EXTRA.value);
-    await eventually(() => this.#extraHasRecord(), 'the instance is added', 20_000);
+    await until('the instance is added', 20, () => this.#extraHasRecord(), 20);
   }
 
   /** Deregisters the instance of `addInstance`, and waits until its DNS record is deleted. */
   async removeInstance(): Promise<void> {
     await this.root.delete().key(EXTRA.key);
-    await eventually(async () => !(await this.#extraHasRecord()), 'the instance is removed', 20_000);
+    await until('the instance is removed', 20, async () => !(await this.#extraHasRecord()), 20);
   }
 
   #extraHasRecord(): Promise<boolean> {

@@ -8,8 +8,8 @@ import { fetch } from 'undici';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { LOG_STORE_PORT, LOG_STORE_MACHINE, LOG_INGEST_PORT } from '../../domain/machines/logs.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
-import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';
+import { until } from '../waiting.ts';
 
 const IMAGE = join(import.meta.dirname, '../../examples/images/zone/files');
 
@@ -53,7 +53,12 @@ export class TestLogs {
     await logs.run('zonewright-log-store.service');
     await logs.run('zonewright-log-gate.service');
     for (const address of [logs.store, logs.gate])
-      await eventually(() => fetch(`http://${address}/health`).catch(() => undefined), `${address} responds`);
+      await until(
+        `${address} responds`,
+        10,
+        () => fetch(`http://${address}/health`).catch(() => undefined),
+        20,
+      );
     return logs;
   }
 
@@ -101,7 +106,7 @@ export class TestMachine {
 
   static async start(hostname: string): Promise<TestMachine> {
     const machine = new TestMachine(hostname);
-    await eventually(() => machine.write('systemd', 'hello'), 'the journal accepts lines');
+    await until('the journal accepts lines', 10, () => machine.write('systemd', 'hello'), 20);
     return machine;
   }
 

@@ -19,11 +19,11 @@ import {
 import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
-import { eventually } from './router-fixture.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 const EXTERNAL_IP = '198.51.100.7';
 
-suite('zone DNS', { timeout: 120_000 }, () => {
+suite('zone DNS', { timeout: deadlineMs(120) }, () => {
   let discovery: TestDiscovery;
   let root: Etcd3;
   let node: Etcd3;
@@ -90,10 +90,11 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     );
   /** Polls, because both positive and negative answers are cached for a few seconds. */
   const resolvesTo = (name: string, wanted: readonly string[]) =>
-    eventually(
-      async () => String(await addresses(name)) === String(wanted),
+    until(
       `${name} is ${wanted.join()}`,
-      20_000,
+      20,
+      async () => String(await addresses(name)) === String(wanted),
+      20,
     );
 
   test('a machine resolves by instance id and by role, with or without its number', async () => {
@@ -115,10 +116,15 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     await resolvesTo('shop', ['127.0.1.1', '127.0.1.2']);
     await resolvesTo('2.shop', ['127.0.1.2']);
     const first = new Set<string>();
-    await eventually(async () => {
-      first.add((await resolver.resolve4('shop.zone.local'))[0] ?? '');
-      return first.size === 2;
-    }, 'each address is listed first at least once');
+    await until(
+      'each address is listed first at least once',
+      10,
+      async () => {
+        first.add((await resolver.resolve4('shop.zone.local'))[0] ?? '');
+        return first.size === 2;
+      },
+      20,
+    );
     const ports = async (name: string) =>
       (await resolver.resolveSrv(`${name}.zone.local`)).map((one) => `${one.name}:${one.port}`).toSorted();
     assert.deepEqual(await ports('shop'), ['1.shop.zone.local:8080', '2.shop.zone.local:8080']);
@@ -129,7 +135,10 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     const startedAt = Date.now();
     await node.delete().key(instanceRegistrationKey(nodeOf('a'), 'shop', 1));
     await resolvesTo('shop', ['127.0.1.2']);
-    assert.ok(Date.now() - startedAt < (DNS_TTL_SECONDS + 2) * 1_000, `took ${Date.now() - startedAt} ms`);
+    assert.ok(
+      Date.now() - startedAt < DNS_TTL_SECONDS * 1_000 + deadlineMs(2),
+      `took ${Date.now() - startedAt} ms`,
+    );
   });
 
   test('unauthorized writes and invalid registrations never become DNS records', async () => {
@@ -145,9 +154,11 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     await define('bank');
     await register('bank', 1, '127.0.2.1:80');
     await root.put(forged).value('{"host":"127.0.1.9"}');
-    await eventually(
-      async () => (await root.get(forged).string()) === null,
+    await until(
       'the projector deletes the forged record',
+      10,
+      async () => (await root.get(forged).string()) === null,
+      20,
     );
     for (const name of ['unknown', 'bank', 'forged']) await resolvesTo(name, ['ENOTFOUND']);
   });

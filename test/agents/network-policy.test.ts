@@ -13,7 +13,7 @@ import { createSigningRequest, ensureKey } from '../../agents/host/key-pairs.ts'
 import { KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { enforceNetworkPolicies } from '../../agents/network-policy/enforcer.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { nodeFacts, signRequests } from './machine-fixture.ts';
 import { attempt, serve, type Attempt } from './policy-host.ts';
@@ -205,7 +205,7 @@ const CASES: readonly (readonly [what: string, policies: object[], open: string,
 const shell = (script: string): Promise<string> => runHostCommand('sh', ['-ec', script]);
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('the agent enforces NetworkPolicies on real packets', { timeout: 290_000 }, () => {
+  test('the agent enforces NetworkPolicies on real packets', { timeout: deadlineMs(290) }, () => {
     const inside = ['--net', process.execPath, '--test', '--test-force-exit', import.meta.filename];
     const env = { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined };
     const { status, stdout } = spawnSync('unshare', inside, { env, encoding: 'utf8' });
@@ -424,7 +424,7 @@ function insideNamespace(): void {
     await until('the agent to be idle', 8, async () => !existsSync(podAddresses().enforced));
     const began = performance.now();
     assert.equal((await ipam('ADD', 'abc')).trim(), IPAM_RESULT);
-    assert.ok(performance.now() - began < 5_000);
+    assert.ok(performance.now() - began < deadlineMs(5));
     await ipam('DEL', 'abc');
   });
 

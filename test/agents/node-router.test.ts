@@ -16,9 +16,10 @@ import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
-import { eventually, TestBorder, TestInstance } from './router-fixture.ts';
+import { TestBorder, TestInstance } from './router-fixture.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
-suite('node router', { timeout: 120_000 }, () => {
+suite('node router', { timeout: deadlineMs(120) }, () => {
   const node = nodeOf('a');
   let discovery: TestDiscovery;
   let border: TestBorder;
@@ -67,18 +68,19 @@ suite('node router', { timeout: 120_000 }, () => {
   };
   const routing = () => readServiceRouting(access, 'web');
   const upToDate = () =>
-    eventually(
+    until(
+      'all routers have loaded the registered instances',
+      30,
       async () => {
         const found = await routing();
         return found.hosts.size > 0 && outdatedRouters(found).length === 0 && found.routers.has(node);
       },
-      'all routers have loaded the registered instances',
-      30_000,
+      20,
     );
 
   test('cannot read routes until it is granted access, and then routes like a border', async () => {
     await register(1);
-    await eventually(async () => (await routing()).hosts.size === 1, 'the instance is projected');
+    await until('the instance is projected', 10, async () => (await routing()).hosts.size === 1, 20);
     assert.equal(await httpGet(), 'no such service');
     await assert.rejects(worker.getAll().prefix('/services/').strings(), /permission denied/);
     const { runner, a } = await discovery.members();
@@ -92,14 +94,19 @@ suite('node router', { timeout: 120_000 }, () => {
     await upToDate();
     await router.stopAgents();
     await register(2);
-    const late = await eventually(async () => {
-      const found = await routing();
-      return (
-        found.hosts.size === 2 &&
-        !undrainedRouters(found, found.revision, [1]).some((one) => one.includes(BORDER)) &&
-        found
-      );
-    }, 'the border routes to both');
+    const late = await until(
+      'the border routes to both',
+      10,
+      async () => {
+        const found = await routing();
+        return (
+          found.hosts.size === 2 &&
+          !undrainedRouters(found, found.revision, [1]).some((one) => one.includes(BORDER)) &&
+          found
+        );
+      },
+      20,
+    );
     assert.match(
       outdatedRouters(late).join(),
       new RegExp(`^HAProxy router of ${node} is at \\d+, not yet at revision`),
@@ -118,7 +125,7 @@ suite('node router', { timeout: 120_000 }, () => {
 
   test('loses no request to an instance that died without deregistering, despite infrequent health checks', async () => {
     await registerAt(3, `127.0.1.3:${await findFreeLocalPort()}`);
-    await eventually(async () => (await routing()).hosts.size === 3, 'the instance is projected');
+    await until('the instance is projected', 10, async () => (await routing()).hosts.size === 3, 20);
     await upToDate();
     const load = startHttpLoadGenerator({
       url: `http://127.0.0.1:${router.httpPort}/web/`,

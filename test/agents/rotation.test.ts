@@ -16,7 +16,7 @@ import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { inActivity } from '../activities/run-handler.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import {
   DOMAIN,
@@ -60,7 +60,7 @@ const OBJECTS = [
 ];
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('a director rotates its CAs, with real etcd and Kubernetes', { timeout: 500_000 }, () => {
+  test('a director rotates its CAs, with real etcd and Kubernetes', { timeout: deadlineMs(500) }, () => {
     const inside = `ip link set lo up && ip addr add ${PRIVATE_IP}/32 dev lo && exec "$0" --test --test-force-exit "$1"`;
     const env = { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined };
     const command = ['--net', 'sh', '-c', inside, process.execPath, import.meta.filename];

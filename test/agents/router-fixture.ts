@@ -8,7 +8,6 @@ import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runRoutingTableController } from '../../agents/discovery/projector.ts';
@@ -221,19 +220,4 @@ export async function startEcho(): Promise<{ address: string; stop: () => void }
   });
   const { address } = await listenOnPodAddress(server);
   return { address, stop: () => server.close() };
-}
-
-/** Polls until the result is neither `undefined` nor `false`, and returns it. */
-export async function eventually<T>(
-  check: () => Promise<T | undefined | false>,
-  what: string,
-  ms = 10_000,
-): Promise<T> {
-  const until = Date.now() + ms;
-  for (;;) {
-    const found = await check();
-    if (found !== undefined && found !== false) return found;
-    if (Date.now() > until) throw new Error(`not within ${ms} ms: ${what}`);
-    await sleep(20);
-  }
 }

@@ -24,6 +24,7 @@ import { inActivity } from '../activities/run-handler.ts';
 import { until } from '../system/cli.ts';
 import { openDirector, type Director } from './director-fixture.ts';
 import { machineConfig, requestsIn } from './machine-fixture.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const PRIVATE_IP = '172.16.0.70';
 const VALUE = 'a value that no snapshot may contain';
@@ -31,19 +32,23 @@ const VALUE = 'a value that no snapshot may contain';
 const NAMES = Array.from({ length: 90 }, (_, at) => `secret-${at}`);
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('a director starts to encrypt Secrets, with real etcd and Kubernetes', { timeout: 400_000 }, () => {
-    const inside = `ip link set lo up && ip addr add ${PRIVATE_IP}/32 dev lo && exec "$0" --test --test-force-exit "$1"`;
-    const { status, stdout } = spawnSync(
-      'unshare',
-      ['--net', 'sh', '-c', inside, process.execPath, import.meta.filename],
-      {
-        env: { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined },
-        encoding: 'utf8',
-      },
-    );
-    assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 6/);
-  });
+  test(
+    'a director starts to encrypt Secrets, with real etcd and Kubernetes',
+    { timeout: deadlineMs(400) },
+    () => {
+      const inside = `ip link set lo up && ip addr add ${PRIVATE_IP}/32 dev lo && exec "$0" --test --test-force-exit "$1"`;
+      const { status, stdout } = spawnSync(
+        'unshare',
+        ['--net', 'sh', '-c', inside, process.execPath, import.meta.filename],
+        {
+          env: { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined },
+          encoding: 'utf8',
+        },
+      );
+      assert.equal(status, 0, stdout);
+      assert.match(stdout, /pass 6/);
+    },
+  );
 } else {
   insideNamespace();
 }

@@ -32,13 +32,14 @@ import { createServerKeyPair } from './acme-fixture.ts';
 import { Browser } from './browser.ts';
 import { nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot, memoryStore, requestsIn } from './machine-fixture.ts';
-import { eventually, startEcho, TestBorder, WEBSOCKET } from './router-fixture.ts';
+import { startEcho, TestBorder, WEBSOCKET } from './router-fixture.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 const [STAFF, OPEN] = [`staff.${DOMAIN}`, `open.${DOMAIN}`];
 const PAGE = `https://${STAFF}/x?y=1`;
 const CLIENT = { client_id: 'zone03', client_secret: 'known to two' };
 
-suite('single sign-on', { timeout: 540_000 }, () => {
+suite('single sign-on', { timeout: deadlineMs(540) }, () => {
   const { files, remove } = makeRoot(machineConfig('border'));
   const place = {
     ...SIGN_IN_FILES,
@@ -101,7 +102,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
       await node.put(instanceRegistrationKey(nodeOf('a'), name, 1)).value(JSON.stringify(presence));
     }
     const isRouted = async () => (await browser().request(`https://${OPEN}/`)).status === 200;
-    await eventually(() => isRouted().catch(() => false), 'services are routed', 30_000);
+    await until('services are routed', 30, () => isRouted().catch(() => false), 20);
   });
   after(async () => {
     echo?.stop();
@@ -170,7 +171,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
   const parseHeaders = (text: string) => JSON.parse(text) as Readonly<Record<string, string>>;
 
   test('a user signs in at the provider, and the service gets the identity and address but not the session cookie', async () => {
-    await eventually(async () => (await browser().request(PAGE)).status === 302, 'users can sign in', 30_000);
+    await until('users can sign in', 30, async () => (await browser().request(PAGE)).status === 302, 20);
     const first = await browser().request(PAGE, {
       'x-forwarded-user': 'root',
       cookie: '__Host-signed-in=forged',
@@ -260,22 +261,24 @@ suite('single sign-on', { timeout: 540_000 }, () => {
   test('while the provider is down, new users get an error page and existing sessions keep working', async () => {
     const user = await alice();
     await provider!.stop();
-    const errorPage = await eventually(
+    const errorPage = await until(
+      'the outage is detected',
+      30,
       async () => {
         await sleep(200);
         const page = await browser().request(PAGE);
         return page.status === 503 && page;
       },
-      'the outage is detected',
-      30_000,
+      20,
     );
     assert.match(errorPage.text, /^nobody can sign in at the moment: 127\.0\.0\.1:\d+ does not answer$/);
     assert.equal((await user.request(PAGE)).status, 200);
     provider = await TestProvider.start(options);
-    await eventually(
-      async () => (await browser().request(PAGE)).status === 302,
+    await until(
       'users can sign in again',
-      30_000,
+      30,
+      async () => (await browser().request(PAGE)).status === 302,
+      20,
     );
     await alice();
   });
@@ -283,17 +286,18 @@ suite('single sign-on', { timeout: 540_000 }, () => {
   test('while oauth2-proxy is down, even signed-in users are refused', async () => {
     const user = await alice();
     proxy!.kill();
-    const { text } = await eventually(async () => {
-      const page = await user.request(PAGE);
-      return page.status === 503 && page;
-    }, 'requests are refused');
+    const { text } = await until(
+      'requests are refused',
+      10,
+      async () => {
+        const page = await user.request(PAGE);
+        return page.status === 503 && page;
+      },
+      20,
+    );
     assert.match(text, /^nobody can sign in at the moment; please try again soon$/);
     assert.equal((await browser().request(`https://${OPEN}/`)).status, 200);
     await startProxy();
-    await eventually(
-      async () => (await user.request(PAGE)).status === 200,
-      'the session is still valid',
-      30_000,
-    );
+    await until('the session is still valid', 30, async () => (await user.request(PAGE)).status === 200, 20);
   });
 });

@@ -14,9 +14,9 @@ import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicePodSettingsOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
 import { seed as seedOfRun } from '../sampling.ts';
+import { untilValue } from '../waiting.ts';
 
 const TEMPLATE = join(import.meta.dirname, '../../examples/images/zone/units/hello@.service');
 const PATH = process.env['PATH'];
@@ -91,7 +91,7 @@ async function assertSystemctlCalls(...wanted: string[]): Promise<void> {
   units.reconcile(pods);
   const path = join(root.root, 'asked');
   const lines = () => (existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : []);
-  await eventually(lines, (calls) => calls.length >= wanted.length);
+  await untilValue(lines, (calls) => calls.length >= wanted.length);
   await sleep(QUIET_MS);
   assert.deepEqual(lines(), wanted);
   writeFileSync(path, '');
@@ -155,7 +155,7 @@ test('a generated name or path is refused, or reaches the unit without anything 
       ? readFileSync(join(root.root, 'asked'), 'utf8').match(/^start /gm)
       : null
     )?.length;
-  await eventually(started, (count) => count === accepted.size);
+  await untilValue(started, (count) => count === accepted.size);
   for (const name of accepted.keys()) {
     const text = readFileSync(join(root.root, DROP_IN.replace('web', name)), 'utf8');
     assert.ok(text.includes(`\nEnvironment=ZONEWRIGHT_SERVICE=${name}\n`));

@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { withEtcdVoters } from '../../activities/cloud/etcd/client.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
 import { openTestStore } from '../machine/stand-ins.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { startKubeadmCluster } from './kubeadm.ts';
 import { attachCommand, ClusterUser } from './user.ts';
 

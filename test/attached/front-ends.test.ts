@@ -24,7 +24,7 @@ import { SECRET, WebhookReceiver } from '../cli/webhook-receiver.ts';
 import { backup } from '../domain/backup-fixture.ts';
 import { RealBot, sectionsText } from '../slack/real-bot.ts';
 import { Scrape } from '../workers/scrape.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 const BUCKET = 'attached-store';
 const ATTACHED = new Date(Date.now() - DAY).toISOString();
@@ -103,7 +103,7 @@ test('zone list shows attached clusters apart from zones', async () => {
 
 test('op list filters by a cluster without a warning', async () => {
   await (await toys.start({ zone: 'prod' })).handle.result();
-  await eventually(
+  await untilValue(
     () => cli('op list --all --zone prod'),
     ({ stdout }) => stdout.includes('prod'),
   );
@@ -166,7 +166,7 @@ test("a receiver learns that its cluster's Temporal worker is missing", async (t
 
 test('the dashboard has a card and a page for a cluster', async () => {
   const pages = new DashboardPages(createInProcessCliRunner(buildProgram));
-  const home = await eventually(
+  const home = await untilValue(
     () => pages.render('/'),
     (html) => !html?.includes('checking…'),
   );

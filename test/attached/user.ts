@@ -9,7 +9,7 @@ import type { HealthReport } from '../../clients/serve/health.ts';
 import type { CliResult } from '../cli/cli.ts';
 import { freeAddresses } from '../free-addresses.ts';
 import { BUCKET, CREDENTIALS } from '../machine/stand-ins.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 const AS_NON_ROOT = process.getuid?.() === 0 ? ['unshare', '--map-user=65534', '--map-group=65534'] : [];
 const [program = '', ...main] = [
@@ -52,7 +52,7 @@ export class ClusterUser {
 
   readonly run = (...args: string[]) =>
     new Promise<CliResult>((resolve) => {
-      const options = { ...this.#options, timeout: 180_000 };
+      const options = { ...this.#options, timeout: deadlineMs(180) };
       const child = execFile(program, [...main, ...args], options, (_error, stdout, stderr) =>
         resolve({ code: child.exitCode, stdout, stderr }),
       );

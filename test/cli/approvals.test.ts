@@ -38,7 +38,6 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 import {
-  eventually,
   explain,
   realServer,
   refusal,
@@ -46,6 +45,7 @@ import {
   waitForQuestion,
 } from '../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
+import { untilValue } from '../waiting.ts';
 
 const NAMES = ['alice', 'bob', 'carol', 'bot'] as const;
 /** `eve` has AWS credentials, but is not one of the people. */
@@ -94,10 +94,10 @@ async function startWorker(hosts: string): Promise<void> {
   workers = [...workers, worker];
   let log = '';
   for (const stream of [worker.stdout, worker.stderr]) stream.on('data', (chunk) => (log += chunk));
-  await eventually(
+  await untilValue(
     () => log,
     (text) => text.includes('worker ready') || worker.exitCode !== null,
-    120_000,
+    120,
   );
   assert.equal(worker.exitCode, null, log);
 }
@@ -296,7 +296,7 @@ test('unsigned signals and updates can pause and abort, but not resume or approv
   await handle.signal('approve', { actor: 'bob' });
   await handle.signal('pause');
   await handle.signal('resume');
-  await eventually(
+  await untilValue(
     () => handle.query<{ currentDetails: string }>('__temporal_workflow_metadata'),
     ({ currentDetails }) => currentDetails.match(/requires a proof of who sends this/g)?.length === 2,
   );
@@ -468,7 +468,7 @@ test('without a policy, a proof is ignored and every actor is recorded as unveri
 async function trigger(id: string): Promise<WorkflowHandle> {
   const schedule = temporal.client.schedule.getHandle(id);
   await schedule.trigger();
-  const { info } = await eventually(
+  const { info } = await untilValue(
     () => schedule.describe(),
     (seen) => seen.info.recentActions.length > 0,
   );

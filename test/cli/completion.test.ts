@@ -7,6 +7,7 @@ import { listCompletions } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { createTestUser, useTemporal, zonewright } from './cli.ts';
 import { runInProcess } from './in-process.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const offered = async (line: string): Promise<readonly string[] | 'files'> => {
   const offers = await listCompletions(buildProgram(), line.split(' '));
@@ -63,23 +64,27 @@ test('zsh and fish completions include descriptions', async () => {
 });
 
 // Without a timeout, the S3 client would wait for minutes.
-test('completion offers nothing if the server does not respond in time', { timeout: 80_000 }, async (t) => {
-  const { env } = createTestUser(t);
-  useTemporal(env, '127.0.0.1:1');
-  const silent = createServer(() => undefined).listen(0, '127.0.0.1');
-  t.after(() => silent.close());
-  await once(silent, 'listening');
-  const { port } = silent.address() as AddressInfo;
-  Object.assign(env, { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' });
-  for (const words of [
-    ['op', 'abort', ''],
-    ['zone', 'show', ''],
-  ]) {
-    const options = { env: { ...env, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` } };
-    const silence = { code: 0, stdout: '', stderr: '' };
-    assert.deepEqual(await zonewright(['completion', 'bash', '--', ...words], options), silence);
-  }
-});
+test(
+  'completion offers nothing if the server does not respond in time',
+  { timeout: deadlineMs(80) },
+  async (t) => {
+    const { env } = createTestUser(t);
+    useTemporal(env, '127.0.0.1:1');
+    const silent = createServer(() => undefined).listen(0, '127.0.0.1');
+    t.after(() => silent.close());
+    await once(silent, 'listening');
+    const { port } = silent.address() as AddressInfo;
+    Object.assign(env, { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' });
+    for (const words of [
+      ['op', 'abort', ''],
+      ['zone', 'show', ''],
+    ]) {
+      const options = { env: { ...env, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` } };
+      const silence = { code: 0, stdout: '', stderr: '' };
+      assert.deepEqual(await zonewright(['completion', 'bash', '--', ...words], options), silence);
+    }
+  },
+);
 
 test('an unknown shell is refused, and the error lists the supported shells', async () => {
   const { code, stderr } = await runInProcess('completion', 'tcsh');

@@ -23,6 +23,7 @@ import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
 import { RunningZone } from './running-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const skip = await skipWithout('chromium');
 
@@ -141,7 +142,10 @@ test(
     // The page reloads itself, so these appear even if Temporal's list or the zone's check is late.
     const blocked = page.getByRole('article').filter({ hasText: run.id });
     const card = page.getByRole('article').filter({ hasText: 'Proven backup' });
-    await Promise.all([blocked.waitFor({ timeout: 60_000 }), card.waitFor({ timeout: 60_000 })]);
+    await Promise.all([
+      blocked.waitFor({ timeout: deadlineMs(60) }),
+      card.waitFor({ timeout: deadlineMs(60) }),
+    ]);
     assert.equal(await page.getByRole('heading').first().innerText(), 'Blocked operations');
     assert.ok((await blocked.innerText()).includes(question!.text));
     assert.match(await blocked.innerText(), /op decide \S+ <retry\|roll-back\|keep>/);
@@ -159,7 +163,10 @@ test(
     await assertFitsWindow(page);
 
     await run.handle.executeUpdate('abort', { args: [{ actor: 'carol' }] });
-    await page.getByRole('row').filter({ hasText: run.id }).waitFor({ timeout: 60_000 });
+    await page
+      .getByRole('row')
+      .filter({ hasText: run.id })
+      .waitFor({ timeout: deadlineMs(60) });
     assert.equal(await blocked.count(), 0);
   },
 );

@@ -27,6 +27,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const AWS = ['--region', 'eu-central-1', '--domain', 'prod.example.com'];
@@ -258,7 +259,7 @@ async function onTerminal({ project, env }: ReturnType<typeof newUser>, answers:
 
 test(
   'on a terminal, init prompts for values and repeats the prompt after an invalid answer',
-  { skip: noTerminal, timeout: 60_000 },
+  { skip: noTerminal, timeout: deadlineMs(60) },
   async (t) => {
     const user = newUser(t);
     const { code, screen } = await onTerminal(user, ['Frankfurt\n', 'eu-central-1\n', 'prod.example.com\n']);
@@ -269,14 +270,18 @@ test(
   },
 );
 
-test('Ctrl-C and Ctrl-D at a question write nothing', { skip: noTerminal, timeout: 60_000 }, async (t) => {
-  for (const key of ['\u0003', '\u0004']) {
-    const user = newUser(t);
-    const { code, screen } = await onTerminal(user, ['eu-central-1\n', key]);
-    assert.equal(code, 3, screen);
-    assert.deepEqual(user.files(), []);
-  }
-});
+test(
+  'Ctrl-C and Ctrl-D at a question write nothing',
+  { skip: noTerminal, timeout: deadlineMs(60) },
+  async (t) => {
+    for (const key of ['\u0003', '\u0004']) {
+      const user = newUser(t);
+      const { code, screen } = await onTerminal(user, ['eu-central-1\n', key]);
+      assert.equal(code, 3, screen);
+      assert.deepEqual(user.files(), []);
+    }
+  },
+);
 
 /** Starts a name server that refuses every query, so that planning never queries a real one. */
 async function refusingNameServer(t: TestContext): Promise<string> {
@@ -298,42 +303,46 @@ async function hangingUpServer(t: TestContext): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('the project plans on AWS, from the newest official Debian release', { timeout: 600_000 }, async (t) => {
-  const cloud = await startCloud();
-  t.after(() => cloud.stop());
-  const publish = (name: string): string =>
-    cloud.front.front.registerSourceImage(name, join(cloud.front.home, 'source')).id;
-  const release = publish('debian-12-amd64-20260821-2577');
-  publish('debian-12-amd64-daily-20260901-2588');
-  publish('debian-12-backports-amd64-20260901-2588');
-  const found = await findSourceImage(cloud.clients, debianImagePattern('x86_64'), 'x86_64');
-  assert.equal('id' in found ? found.id : found.expected, release);
+test(
+  'the project plans on AWS, from the newest official Debian release',
+  { timeout: deadlineMs(600) },
+  async (t) => {
+    const cloud = await startCloud();
+    t.after(() => cloud.stop());
+    const publish = (name: string): string =>
+      cloud.front.front.registerSourceImage(name, join(cloud.front.home, 'source')).id;
+    const release = publish('debian-12-amd64-20260821-2577');
+    publish('debian-12-amd64-daily-20260901-2588');
+    publish('debian-12-backports-amd64-20260901-2588');
+    const found = await findSourceImage(cloud.clients, debianImagePattern('x86_64'), 'x86_64');
+    assert.equal('id' in found ? found.id : found.expected, release);
 
-  const { init, folder, zoneFile } = newUser(t);
-  assert.equal((await init('--region', cloud.aws.region, '--domain', 'prod.example.com')).code, 0);
-  const written = loadContext('prod');
-  await cloud.bucket(written.store.bucket);
-  // Only the addresses change: they point at this test's own servers.
-  const context = {
-    ...written,
-    aws: cloud.aws,
-    zoneProxy: { ...(written.zoneProxy ?? assert.fail('no zoneProxy')), listen: await hangingUpServer(t) },
-    dns: { resolvers: [await refusingNameServer(t)] },
-  };
-  // A plan only hashes the programs of the image, so the test does not download or build them.
-  const program = join(folder, 'program');
-  writeFileSync(program, '#!/bin/sh\n');
-  const sources = {
-    context,
-    temporal: () => assert.fail('not needed'),
-    tool: async () => program,
-    progress: () => {},
-  };
-  const { plan, needs } = await planOperation(sources, 'CreateZone', { file: zoneFile });
-  assert.match(plan, /^Zone zone01\.prod\.example\.com in us-east-1/);
-  assert.match(plan, /Kubernetes 1\.36\.3/);
-  assert.match(
-    needs?.bake.plan ?? '',
-    new RegExp(`^source +${release}: debian-12-amd64-20260821-2577,`, 'm'),
-  );
-});
+    const { init, folder, zoneFile } = newUser(t);
+    assert.equal((await init('--region', cloud.aws.region, '--domain', 'prod.example.com')).code, 0);
+    const written = loadContext('prod');
+    await cloud.bucket(written.store.bucket);
+    // Only the addresses change: they point at this test's own servers.
+    const context = {
+      ...written,
+      aws: cloud.aws,
+      zoneProxy: { ...(written.zoneProxy ?? assert.fail('no zoneProxy')), listen: await hangingUpServer(t) },
+      dns: { resolvers: [await refusingNameServer(t)] },
+    };
+    // A plan only hashes the programs of the image, so the test does not download or build them.
+    const program = join(folder, 'program');
+    writeFileSync(program, '#!/bin/sh\n');
+    const sources = {
+      context,
+      temporal: () => assert.fail('not needed'),
+      tool: async () => program,
+      progress: () => {},
+    };
+    const { plan, needs } = await planOperation(sources, 'CreateZone', { file: zoneFile });
+    assert.match(plan, /^Zone zone01\.prod\.example\.com in us-east-1/);
+    assert.match(plan, /Kubernetes 1\.36\.3/);
+    assert.match(
+      needs?.bake.plan ?? '',
+      new RegExp(`^source +${release}: debian-12-amd64-20260821-2577,`, 'm'),
+    );
+  },
+);

@@ -23,8 +23,9 @@ import { sessionArn, signIn, type SessionCredentials } from '../activities/aws-s
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { handlerRunner, uniqueOwner } from '../activities/run-handler.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { eventually, realServer, waitForExplanation } from '../workflows/toy-runtime.ts';
+import { realServer, waitForExplanation } from '../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
+import { untilValue } from '../waiting.ts';
 
 const bucket = 'login-store';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-login-'));
@@ -97,10 +98,10 @@ before(async () => {
   workers = spawn(process.execPath, [join(import.meta.dirname, '../../workers/main.ts')], { env });
   let log = '';
   for (const stream of [workers.stdout, workers.stderr]) stream?.on('data', (chunk) => (log += chunk));
-  await eventually(
+  await untilValue(
     () => log,
     (text) => text.includes('worker ready') || workers.exitCode !== null,
-    120_000,
+    120,
   );
   assert.equal(workers.exitCode, null, log);
 });

@@ -15,12 +15,13 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { waitForQuestion, eventually } from '../workflows/toy-runtime.ts';
+import { waitForQuestion } from '../workflows/toy-runtime.ts';
 import { startPrometheus } from '../workers/prometheus.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
+import { untilValue } from '../waiting.ts';
 
 const root = join(import.meta.dirname, '../..');
 const MAIN = join(root, 'clients/cli/main.ts');
@@ -100,7 +101,7 @@ suite('the metrics exporter', () => {
     await done.handle.result();
 
     const ended = { type: 'ToyZone', outcome: 'done' };
-    const scraped = await eventually(
+    const scraped = await untilValue(
       () => Scrape.of(address),
       (scrape) => scrape.value('zonewright_operations_ended_total', ended) !== undefined,
     );
@@ -133,7 +134,7 @@ suite('the metrics exporter', () => {
       assert.equal(scraped.value('zonewright_collector_success', { collector }), 1, collector);
 
     await asking.handle.terminate();
-    const terminated = await eventually(
+    const terminated = await untilValue(
       () => Scrape.of(address),
       (scrape) => scrape.value('zonewright_operations', open) === undefined,
     );
@@ -151,15 +152,15 @@ suite('the metrics exporter', () => {
       const fires = ({ state, labels }: Alert) => state === 'firing' && labels['alertname'] === name;
       return data.alerts.find(fires)?.annotations['summary'];
     };
-    assert.match((await eventually(() => summaryOf('ZoneBackupTooOld'), Boolean, 60_000)) ?? '', /zone03/);
+    assert.match((await untilValue(() => summaryOf('ZoneBackupTooOld'), Boolean, 60)) ?? '', /zone03/);
     const asking = await toys.start({ approval: true, zone: 'zone03' });
-    const summary = await eventually(() => summaryOf('QuestionOpen'), Boolean, 60_000);
+    const summary = await untilValue(() => summaryOf('QuestionOpen'), Boolean, 60);
     assert.match(summary ?? '', /^ToyZone zone03 has been waiting for a decision for /);
     await asking.handle.terminate();
-    await eventually(
+    await untilValue(
       () => summaryOf('QuestionOpen'),
       (found) => found === undefined,
-      60_000,
+      60,
     );
   });
 

@@ -21,10 +21,11 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { waitForQuestion, control, eventually } from '../workflows/toy-runtime.ts';
+import { waitForQuestion, control } from '../workflows/toy-runtime.ts';
 import { runWithEnv } from './in-process.ts';
 import { ToyOperations, type ToyRun } from './toy-operations.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
+import { untilValue } from '../waiting.ts';
 
 const MAIN = join(import.meta.dirname, '../../clients/cli/main.ts');
 const SECOND = 1_000;
@@ -73,7 +74,7 @@ suite('notifications', () => {
   }
 
   const waitForQuestions = (zone: string, questions: number) =>
-    eventually(
+    untilValue(
       () => listOperations(toys.client, { zone, limit: 10 }),
       (found) => found.filter(({ said }) => said?.question).length === questions,
     );
@@ -170,7 +171,7 @@ suite('notifications', () => {
     const run = await toys.start({ zone: 'zone10', wait }, (cloud) =>
       cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: SECOND }),
     );
-    await eventually(
+    await untilValue(
       () => listOperations(toys.client, { zone: 'zone10', limit: 10 }),
       ([found]) => found?.said?.state === 'blocked',
     );
@@ -227,14 +228,14 @@ suite('notifications', () => {
   });
 
   const waitForEmptyOutbox = (bucket: string) =>
-    eventually(
+    untilValue(
       async () => (await readObjectText(cloud.clients, bucket, OUTBOX_KEY)) ?? '',
       (text) =>
         Object.values((JSON.parse(text) as Outbox).events).every(({ to }) => isDeepStrictEqual(to, {})),
     );
 
   const heard = (hook: WebhookReceiver, count: number) =>
-    eventually(
+    untilValue(
       () => hook.received.length,
       (length) => length === count,
     );

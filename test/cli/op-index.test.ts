@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { eventually } from '../agents/router-fixture.ts';
 import { ago, CountedStore, oldOperations, recordOf } from './counted-store.ts';
+import { until } from '../waiting.ts';
 
 let store: CountedStore;
 before(async () => {
@@ -76,13 +76,14 @@ test('an operation that a worker of an earlier release ends beside the new one i
   await store.toys.client.workflow.getHandle(run.id).result();
   const rowOfRun = async () =>
     (await exported('--since', '1h')).find(({ operation }) => operation.startsWith(run.id));
-  const { operation } = await eventually(
+  const { operation } = await until(
+    'Temporal lists the operation as done',
+    30,
     async () => {
       const row = await rowOfRun();
       return row?.state === 'done' && row;
     },
-    'Temporal lists the operation as done',
-    30_000,
+    20,
   );
   store.storeRecord(operation, new Date());
   assert.ok((await list('--since', '1h')).found.includes(`${operation} done`));

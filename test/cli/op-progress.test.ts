@@ -7,9 +7,10 @@ import { OperationHandle } from '../../clients/library/operation-handle.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import type { Held } from '../workflows/toy-cloud.ts';
-import { eventually, waitForExplanation } from '../workflows/toy-runtime.ts';
+import { waitForExplanation } from '../workflows/toy-runtime.ts';
 import { zonewright, type CliResult } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
+import { untilValue } from '../waiting.ts';
 
 type Interceptor = NonNullable<ConnectionOptions['interceptors']>[number];
 
@@ -66,7 +67,7 @@ test('a wait shows the result of its last check', async () => {
   );
   await waitForExplanation(run, ({ retries, waits }) => retries === undefined && waits.length > 0);
   const runExplain = async (): Promise<string> => (await op('explain', run.id)).stdout;
-  const output = await eventually(runExplain, (text) => text.includes('last check: '));
+  const output = await untilValue(runExplain, (text) => text.includes('last check: '));
   assert.match(output, /^last check: toy\.settled: NotYet \(attempt \d+/m);
   assert.doesNotMatch(output, /fails|failing/);
   await run.handle.terminate();
@@ -151,7 +152,7 @@ test('following an operation survives a temporary Temporal outage', async () => 
   const following = followOperation(new OperationHandle({ client, context: loadContext() }, run.id));
   await new Promise((resolve) => setTimeout(resolve, 1_000));
   isDown = true;
-  await eventually(
+  await untilValue(
     () => Promise.resolve(refused),
     (count) => count >= 3,
   );

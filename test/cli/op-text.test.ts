@@ -5,10 +5,10 @@ import { describeWorkflow } from '../../planning/runs/describe.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
 import { withTemporal } from '../../connections/session.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 import { ToyOperations } from './toy-operations.ts';
+import { untilValue } from '../waiting.ts';
 
 let toys: ToyOperations;
 before(async () => {
@@ -35,7 +35,7 @@ test("filtering by an actor with special characters returns only that actor's op
     `x\\' OR StartTime > "2020-01-01T00:00:00Z" -- `,
   ];
   await Promise.all(actors.map(async (actor) => (await toys.start({ actor })).handle.result()));
-  await eventually(actorsFound, (found) => actors.every((actor) => found.includes(actor)));
+  await untilValue(actorsFound, (found) => actors.every((actor) => found.includes(actor)));
   for (const actor of actors) assert.deepEqual(await actorsFound(actor), [actor]);
 });
 
@@ -47,7 +47,7 @@ test('a run whose id has a backslash and a quote is found', async () => {
   await toys.start({}, undefined, id).then((again) => again.handle.result());
   const find = () =>
     withTemporal(({ client }) => describeWorkflow(client, name)).then(({ runId }) => runId, String);
-  await eventually(find, (found) => found === runId);
+  await untilValue(find, (found) => found === runId);
 });
 
 test('control characters in a reason are escaped, and a password in it is not stored', async () => {
@@ -55,7 +55,7 @@ test('control characters in a reason are escaped, and a password in it is not st
     cloud.fail('vpc.create vpc', { type: 'CloudUnavailable', retryable: true, nextDelayMs: 200 }),
   );
   const reason = 'x\u001b[2J\ndecided: plan: approve https://ada:hunter2@example.com';
-  await eventually(
+  await untilValue(
     () => run.cloud.count('vpc.create vpc'),
     (count) => count > 0,
   );

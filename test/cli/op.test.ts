@@ -6,10 +6,10 @@ import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { queryServiceDiscoveryState } from '../../planning/zones/inspect.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 import { ToyOperations, type ToyRun } from './toy-operations.ts';
+import { untilValue } from '../waiting.ts';
 
 let toys: ToyOperations;
 before(async () => {
@@ -204,7 +204,7 @@ test('a zone query that no worker picks up fails with the name of the task queue
     message: 'No Temporal worker is polling task queue "zonewright"',
   });
   const left = () => toys.client.workflow.count("TemporalNamespaceDivision = 'zonewright-query'");
-  await eventually(left, ({ count }) => count === 0);
+  await untilValue(left, ({ count }) => count === 0);
 });
 
 test('op show lists the steps with their durations and the resources that they created', async () => {

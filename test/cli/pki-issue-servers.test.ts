@@ -11,7 +11,7 @@ import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { runInProcess } from './in-process.ts';
 
 const CATALOG = `

@@ -21,9 +21,9 @@ import { servicesOf } from '../decisions/running-services.ts';
 import { backup, CREATED, SHA256 } from '../domain/backup-fixture.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import type { ToyOperations } from './toy-operations.ts';
 import { holdLeaderLeases } from './leaders.ts';
+import { untilValue } from '../waiting.ts';
 
 const signal = new AbortController().signal;
 const BACKUPS = { proven: '2026-02-01T12:00:00.000Z', latest: '2026-02-01T13:00:00.000Z' };
@@ -142,7 +142,7 @@ export class RunningZone {
   }
 
   async #makeCluster(instances: ReadonlyMap<string, string>): Promise<void> {
-    await eventually(
+    await untilValue(
       () => this.api.core.readNamespace({ name: 'kube-system' }).then(Boolean, () => false),
       (isThere) => isThere,
     );

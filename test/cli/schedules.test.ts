@@ -26,10 +26,11 @@ import { inActivity, SETTINGS } from '../activities/run-handler.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneFacts } from '../domain/zone-fixtures.ts';
 import { startRefusingResolver, startResettingServer } from '../requests/refusing-servers.ts';
-import { eventually, realServer } from '../workflows/toy-runtime.ts';
+import { realServer } from '../workflows/toy-runtime.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
+import { untilValue } from '../waiting.ts';
 
 const { bucket } = zoneFacts();
 const environment = 'prod.example.com';
@@ -261,13 +262,13 @@ test('a failed scheduled run shows in "schedule list" and is notified', async (t
   });
   await notifier.poll();
   assert.equal((await run('schedule', 'trigger', 'backup-zone05')).code, 2);
-  const { stdout } = await eventually(
+  const { stdout } = await untilValue(
     () => good('schedule', 'list'),
     (listed) => listed.stdout.includes('backup-zone05'),
   );
   assert.match(stdout, /^backup-zone05 .* failed$/m);
   assert.match(stdout, /^backup-zone05: 1 of the last 1 runs failed; at \S+ UTC: .*zone05/m);
-  await eventually(
+  await untilValue(
     () => notifier.poll(),
     () => hook.received.length > 0,
   );

@@ -13,7 +13,7 @@ import { contextSchema } from '../../domain/context.ts';
 import { DAY } from '../../domain/durations.ts';
 import { identityOf, isAlive } from '../../toolchain/process-identity.ts';
 import { readServerIdentity } from '../../workers/zone-proxy/identity.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 

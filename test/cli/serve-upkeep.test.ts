@@ -12,7 +12,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { signIn } from '../activities/aws-sessions.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { createTestUser } from './cli.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
 

@@ -16,7 +16,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { identityOf, isAlive, type ProcessIdentity } from '../../toolchain/process-identity.ts';
 import { freeAddresses } from '../free-addresses.ts';
 import { CHANNEL, SlackStandIn } from '../slack/stand-in.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { zonewright } from './cli.ts';
 
 const MAIN = join(import.meta.dirname, '../../clients/cli/main.ts');

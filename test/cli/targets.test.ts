@@ -26,9 +26,9 @@ import { makeAuthorities, nodeFacts, type Authorities } from '../agents/machine-
 import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { runPrometheus } from '../workers/run-prometheus.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
+import { untilValue } from '../waiting.ts';
 
 const CREATED = '2026-02-01T11:00:00.000Z';
 const BUCKET = 'targets-store';
@@ -73,7 +73,7 @@ test('Prometheus scrapes each instance by name with a client certificate, and ma
     http_sd_configs: [{ url: `http://${targets}/targets/zone03`, refresh_interval: '30s' }],
     tls_config: { ca_file: files.ca, cert_file: files.cert, key_file: files.key },
   });
-  const up = await eventually(
+  const up = await untilValue(
     () => ask('up{job="web", service="web", zone="zone03"}'),
     (found) => found['1.web.zone.local:9100'] === '1' && found['2.web.zone.local:9100'] === '0',
   );

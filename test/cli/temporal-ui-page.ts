@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { FrameLocator, Page } from 'playwright-core';
 import { openBrowser } from '../../docs/pictures/browser.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -27,12 +27,12 @@ export class TemporalUiPage {
     const link = this.page.getByRole('link', { name: workflowId, exact: true }).first();
     const isListed = async (): Promise<boolean> => {
       await this.page.goto(listUrl);
-      return link.waitFor({ timeout: 10_000 }).then(
+      return link.waitFor({ timeout: deadlineMs(10) }).then(
         () => true,
         () => false,
       );
     };
-    await eventually(isListed, Boolean, 3 * TIMEOUT_MS);
+    await untilValue(isListed, Boolean, (3 * TIMEOUT_MS) / 1_000);
     const rows = await this.page.getByTestId('workflows-summary-configurable-table-row').allInnerTexts();
     await link.click();
     await this.openTab('User Metadata');
@@ -55,7 +55,7 @@ export class TemporalUiPage {
       await this.page.waitForTimeout(1_000);
       return this.currentDetails.locator('body').innerText();
     };
-    return eventually(refresh, (text) => wanted.test(text));
+    return untilValue(refresh, (text) => wanted.test(text));
   }
 
   /** Follows a link to another workflow, which opens in a new browser tab. */

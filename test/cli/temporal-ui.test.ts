@@ -7,8 +7,9 @@ import { skipWithout } from '../optional-tools.ts';
 import { explain, ToyRuntime, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { SIGNAL_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 import { TemporalUiPage } from './temporal-ui-page.ts';
+import { deadlineMs } from '../waiting.ts';
 
-suite('the Temporal UI', { skip: await skipWithout('chromium'), timeout: 400_000 }, () => {
+suite('the Temporal UI', { skip: await skipWithout('chromium'), timeout: deadlineMs(400) }, () => {
   let toys: ToyRuntime;
   let ui: string;
   before(async () => {

@@ -14,6 +14,7 @@ import { signCsr } from '../../activities/pki/sign-request.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const root = join(import.meta.dirname, '../..');
 
@@ -89,7 +90,7 @@ async function firstRequest(t: TestContext, connection: string, withCertificate:
 }
 
 for (const [who, connection] of DIALERS) {
-  test(`with "tls: {}", ${who} trusts the system's CAs`, { timeout: 60_000 }, async (t) => {
+  test(`with "tls: {}", ${who} trusts the system's CAs`, { timeout: deadlineMs(60) }, async (t) => {
     assert.deepEqual(await firstRequest(t, connection, false), {
       authorized: false,
       name: undefined,
@@ -97,10 +98,14 @@ for (const [who, connection] of DIALERS) {
     });
   });
 
-  test(`${who} sends the client certificate and API key from its context`, { timeout: 60_000 }, async (t) => {
-    const expected = { authorized: true, name: 'prod', key: 'Bearer the-key' };
-    assert.deepEqual(await firstRequest(t, connection, true), expected);
-  });
+  test(
+    `${who} sends the client certificate and API key from its context`,
+    { timeout: deadlineMs(60) },
+    async (t) => {
+      const expected = { authorized: true, name: 'prod', key: 'Bearer the-key' };
+      assert.deepEqual(await firstRequest(t, connection, true), expected);
+    },
+  );
 }
 
 test('requires TLS for an API key, and for a remote Temporal server unless "plaintext" is set', () => {

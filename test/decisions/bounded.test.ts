@@ -7,13 +7,13 @@ import type { OperationType } from '../../domain/operations.ts';
 import { serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { servicesOf, withSent, withServices } from './running-services.ts';
 import { Server } from './server.ts';
 import { World } from './world.ts';
 import { activeZone, withWorkers } from './zones.ts';
 import { assertSmallHistories, runsOf, type Event, type Runs } from './histories.ts';
+import { untilValue } from '../waiting.ts';
 
 const ZONE = 'zone03';
 /** How many of the services in the file change. Each one takes a full roll. */
@@ -158,7 +158,7 @@ suite('histories and payloads stay small in a large zone', () => {
     const keeper = await server.ask(ZONE, requests);
     const eventsOf = (run: Runs[number] | undefined, name: keyof Event) =>
       (run?.events ?? []).filter((event) => event[name]).length;
-    const runs = await eventually(
+    const runs = await untilValue(
       () => runsOf(server, lockManagerWorkflowId(ZONE)),
       ([last, ...others]) => others.length > 0 && eventsOf(last, 'activityTaskCompletedEventAttributes') > 0,
     );

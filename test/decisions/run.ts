@@ -2,10 +2,11 @@ import { WorkflowFailedError, type ApplicationFailure, type WorkflowHandle } fro
 import protos from '@temporalio/proto';
 import type { Explanation, OperationQuestion } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { Cloud, type Fault, type Script } from './cloud.ts';
 import { questionName } from './questions.ts';
 import type { World } from './world.ts';
+import { untilValue } from '../waiting.ts';
+import { unlessStalled } from '../workflows/stalls.ts';
 
 const DAY_MS = 24 * 3_600_000;
 /** The shortest question deadline, which is that of a roll. */
@@ -58,7 +59,7 @@ export class Run {
    */
   readonly #stopper = (by: 'abort' | 'cancel') => async (held: () => number, workflowId: string) => {
     const running = this.#handleOf(workflowId);
-    await eventually(
+    await untilValue(
       () => running.describe(),
       ({ raw }) => raw.pendingActivities?.length === held(),
     );
@@ -70,14 +71,14 @@ export class Run {
     if (by === 'cancel') await this.handle.cancel();
     else await this.control('abort');
     if (noReturn !== undefined) return [];
-    await eventually(explain, ({ state }) => state === 'undoing');
+    await untilValue(explain, ({ state }) => state === 'undoing');
     const child = await explainOf(running)();
     if (
       child.noReturn !== undefined ||
       (child.type === 'DestroyZone' && running.workflowId !== this.handle.workflowId)
     )
       return [];
-    await eventually(explainOf(running), ({ state }) => state === 'undoing');
+    await untilValue(explainOf(running), ({ state }) => state === 'undoing');
     const { raw } = await running.describe();
     return (raw.pendingActivities ?? []).filter(isCancelled).map(({ activityId }) => activityId ?? '');
   };
@@ -134,10 +135,12 @@ export class Run {
   /** Waits for the end. Returns the type and message of the failure, or the type `done` on success. */
   async end(): Promise<{ readonly type: string; readonly message: string; readonly result?: unknown }> {
     try {
+      const ending = Promise.race([this.handle.result(), this.#misunderstood.promise]);
+      const otherProgress = () => this.cloud.calls.length;
       return {
         type: 'done',
         message: '',
-        result: await Promise.race([this.handle.result(), this.#misunderstood.promise]),
+        result: await unlessStalled(this.handle, ending, { otherProgress }),
       };
     } catch (error) {
       if (!(error instanceof WorkflowFailedError)) throw error;

@@ -15,10 +15,11 @@ import type { OperationType } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
-import { DEADLINE_INTERCEPTOR, eventually, skippingServer } from '../workflows/toy-runtime.ts';
+import { DEADLINE_INTERCEPTOR, skippingServer } from '../workflows/toy-runtime.ts';
 import { Cloud } from './cloud.ts';
 import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
+import { untilValue } from '../waiting.ts';
 
 /** What the lock manager finds: another operation holds the lock. */
 const HELD: ReconcileLockResult = {
@@ -157,7 +158,7 @@ export class Server {
     for (const request of requests) await keeper.signal(LOCK_MANAGER_MESSAGES.ask, request);
     const standing = () =>
       keeper.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, requests.at(-1)?.operation ?? '');
-    await eventually(standing, ({ by }) => by !== undefined, 120_000);
+    await untilValue(standing, ({ by }) => by !== undefined, 120);
     return keeper;
   }
 

@@ -14,6 +14,7 @@ import { authorityProfiles } from '../../domain/pki/authorities.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { skipWithout } from '../optional-tools.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const DOMAIN = 'zone03.prod.example.com';
 const facts = {
@@ -35,7 +36,7 @@ const userProfile = {
 
 const skip = await skipWithout('zlint');
 
-test('no certificate violates an RFC rule', { skip, timeout: 900_000 }, async (t) => {
+test('no certificate violates an RFC rule', { skip, timeout: deadlineMs(900) }, async (t) => {
   const zlint = await obtainToolByName('zlint');
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   t.after(() => rmSync(folder, { recursive: true }));

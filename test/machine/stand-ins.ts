@@ -6,11 +6,12 @@ import { createServer, type Server } from 'node:http';
 import { connect, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { createS3StoreFolders, versitygwStoreArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { until } from '../waiting.ts';
 
 const LOOPBACK = '127.0.0.1';
 export const BUCKET = 'prod-zones';
@@ -30,7 +31,7 @@ export interface TestStore extends AsyncDisposable {
 /** Starts versitygw on a temporary folder, with one bucket. */
 export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-s3-'));
-  const port = await freePort();
+  const port = await findFreeLocalPort();
   createS3StoreFolders(folder);
   const args = ['--port', `${host}:${port}`, ...versitygwStoreArguments(folder)];
   const server = spawn(await obtainToolByName('versitygw'), args, {
@@ -38,7 +39,7 @@ export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
     stdio: 'ignore',
   });
   const ended = once(server, 'exit');
-  await waitForPort(host, port);
+  await until(`the S3 server listens on port ${port}`, 30, () => accepts(host, port), 50);
   const endpoint = `http://${host}:${port}`;
   const client = new S3Client({ region: REGION, endpoint, forcePathStyle: true, credentials: CREDENTIALS });
   await client.send(new CreateBucketCommand({ Bucket: BUCKET }));
@@ -137,22 +138,8 @@ async function listen(server: Server, host = LOOPBACK): Promise<{ url: string } 
   };
 }
 
-async function freePort(): Promise<number> {
-  const probe = createServer();
-  const { url, [Symbol.asyncDispose]: close } = await listen(probe);
-  await close();
-  return Number(new URL(url).port);
-}
-
-async function waitForPort(host: string, port: number): Promise<void> {
-  for (let left = 100; ; left--) {
-    const socket = connect(port, host);
-    const outcome = await new Promise<boolean>((resolve) => {
-      socket.once('connect', () => resolve(true)).once('error', () => resolve(false));
-    });
-    socket.destroy();
-    if (outcome) return;
-    if (left === 0) throw new Error(`Nothing listens on port ${port}`);
-    await sleep(50);
-  }
-}
+const accepts = (host: string, port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = connect(port, host, () => resolve(true));
+    socket.once('connect', () => socket.destroy()).once('error', () => resolve(false));
+  });

@@ -12,6 +12,7 @@ import { LOCK_MANAGER_WORKFLOW_TYPE } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { startToyOperation, ToyWorkers, type LoggedMutation } from './admission/toy-workers.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
+import { untilValue } from '../waiting.ts';
 
 const TIMEOUT_MS = 120_000;
 
@@ -39,9 +40,11 @@ suite('admission to a zone', () => {
     });
   const explain = (handle: WorkflowHandle) => handle.query<Explanation>('explain');
   const waiting = (handle: WorkflowHandle) =>
-    eventually(
+    untilValue(
       () => explain(handle),
       ({ waits }) => waits.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
   const mutationsOf = (zone: string): LoggedMutation[] =>
     fixture.mutations().filter(({ operation }) => operation.startsWith(`${zone}-`));
@@ -61,9 +64,11 @@ suite('admission to a zone', () => {
   test('a second operation waits, names the holder, and gets the lock when the first ends', async () => {
     const zone = newZone();
     const first = await startToyOperation(lab, zone, 'first', { acts: 30, everyMs: 100 });
-    await eventually(
+    await untilValue(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
     const second = await startToyOperation(lab, zone, 'second');
     const { headline, state, waits } = await waiting(second);
@@ -79,9 +84,11 @@ suite('admission to a zone', () => {
   test("an operation that must not wait is refused with the holder's name", async () => {
     const zone = newZone();
     const first = await startToyOperation(lab, zone, 'first', { acts: 20, everyMs: 100 });
-    await eventually(
+    await untilValue(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
     const { type, message } = await failureOf(
       await startToyOperation(lab, zone, 'second', { whenHeld: 'refuse' }),
@@ -99,9 +106,11 @@ suite('admission to a zone', () => {
   test('aborting a waiting operation removes it from the queue', async () => {
     const zone = newZone();
     const first = await startToyOperation(lab, zone, 'first', { acts: 30, everyMs: 100 });
-    await eventually(
+    await untilValue(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
     const second = await startToyOperation(lab, zone, 'second');
     await waiting(second);
@@ -120,9 +129,11 @@ suite('admission to a zone', () => {
       acts: 5,
       everyMs: 50,
     });
-    await eventually(
+    await untilValue(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
     const other = await startToyOperation(lab, zone, 'other');
     assert.deepEqual(await parent.result(), [1, 1, 1]);
@@ -133,9 +144,11 @@ suite('admission to a zone', () => {
   test('a holder that is terminated while its worker is frozen loses the lock and mutates no more', async () => {
     const zone = newZone();
     const lost = await startToyOperation(lab, zone, 'lost', { acts: 400, everyMs: 100 });
-    const [mutation] = await eventually(
+    const [mutation] = await untilValue(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
     const worker = fixture.workers.find(({ pid }) => pid === mutation?.pid);
     assert.ok(worker);
@@ -143,9 +156,11 @@ suite('admission to a zone', () => {
     try {
       await lost.terminate('as a user would in the Temporal UI');
       const next = await startToyOperation(lab, zone, 'next', { acts: 30, everyMs: 100 });
-      await eventually(
+      await untilValue(
         () => mutationsOf(zone),
         (acts) => acts.some(({ number }) => number === 3),
+        TIMEOUT_MS / 1_000,
+        50,
       );
       worker.thaw();
       assert.equal(await next.result(), 3);
@@ -158,9 +173,11 @@ suite('admission to a zone', () => {
   test('an operation that lost its lease fails as Fenced', async () => {
     const zone = newZone();
     const first = await startToyOperation(lab, zone, 'first', { acts: 20, everyMs: 100 });
-    await eventually(
+    await untilValue(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
+      TIMEOUT_MS / 1_000,
+      50,
     );
     await adopt(zone, 7);
     const { type, message } = await failureOf(first);
@@ -210,9 +227,11 @@ suite('admission to a zone', () => {
       await first?.start();
       kills += 1;
       if (over.aborted) break;
-      await eventually(
+      await untilValue(
         () => lockManager(zone).describe(),
         ({ status }) => status.name === 'RUNNING',
+        TIMEOUT_MS / 1_000,
+        50,
       );
       await lockManager(zone).terminate('disturbed');
       terminations += 1;
@@ -243,12 +262,4 @@ async function failureOf(handle: WorkflowHandle): Promise<{ type: string; messag
   );
   const cause = (error as WorkflowFailedError).cause as ApplicationFailure;
   return { type: cause.type ?? '', message: cause.message };
-}
-
-async function eventually<T>(read: () => T | Promise<T>, wanted: (current: T) => boolean): Promise<T> {
-  for (const deadline = Date.now() + TIMEOUT_MS; ; await sleep(50)) {
-    const current = await read();
-    if (wanted(current)) return current;
-    if (Date.now() > deadline) assert.fail(`timed out; last value: ${JSON.stringify(current)}`);
-  }
 }

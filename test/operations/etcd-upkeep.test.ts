@@ -19,10 +19,10 @@ import type { Script } from '../decisions/cloud.ts';
 import { Server } from '../decisions/server.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { threeMembers } from '../domain/etcd-usage-fixture.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { createZoneQueries } from '../../activities/zone.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { ClusterHealth } from '../../domain/zone/state/health.ts';
+import { untilValue } from '../waiting.ts';
 
 const QUOTA = 24 * MEBIBYTE;
 const LOCATION = { zone: 'zone03', bucket: 'store' };
@@ -31,10 +31,10 @@ let server: Server;
 
 const usage = (): Promise<EtcdUsage> => readEtcdUsage(etcd.access, 'kubernetes');
 const untilUsage = (holds: (usage: EtcdUsage) => boolean) =>
-  eventually(
+  untilValue(
     () => usage().catch(() => undefined),
     (found) => found !== undefined && holds(found),
-    60_000,
+    60,
   );
 const isHealthy = (found: EtcdUsage): boolean => whyNotDefragmentNow(found) === undefined;
 const withClient = <T>(body: (client: Etcd3) => Promise<T>): Promise<T> => withEtcdVoters(etcd.access, body);

@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateSubnetCommand,
   CreateVpcCommand,
@@ -24,6 +23,7 @@ import { resetAccount } from './harness/reset-account.ts';
 import { runPhase, type Ended, type Phase, type Start } from './harness/run.ts';
 import { withWorker } from './harness/scenario.ts';
 import { createOtherZone, createZone, type Prepare } from './harness/scenarios.ts';
+import { untilValue } from '../waiting.ts';
 
 interface Case {
   readonly prepare: Prepare;
@@ -40,7 +40,7 @@ const EVENTS_OF_NETWORK = 330;
 const abortAt =
   (events: number) =>
   async (handle: WorkflowHandle): Promise<void> => {
-    while ((await handle.describe()).historyLength < events) await sleep(100);
+    await untilValue(async () => (await handle.describe()).historyLength >= events, Boolean, 120, 100);
     await handle.executeUpdate('abort', { args: [{ actor: 'harness', reason: `after event ${events}` }] });
   };
 
@@ -61,7 +61,7 @@ const late = (action: string, ms: number): Case => ({
     { match: { ...naming(action, own[1] ?? ''), times: 1 }, effect: { kind: 'delay-effect', ms } },
   ],
   during: async (handle, { front }) => {
-    while (!(await front.hasFaultFired(action))) await sleep(100);
+    await untilValue(() => front.hasFaultFired(action), Boolean, 120, 100);
     await abortAt(0)(handle);
   },
   outcome: 'aborted',

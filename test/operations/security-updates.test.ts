@@ -10,6 +10,7 @@ import type { BakeResult } from '../../domain/image/bake.ts';
 import { writeAptArchive } from '../machine/apt-archive.ts';
 import { good } from '../system/cli.ts';
 import { sharedSandbox } from '../zone/shared-zone.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const FIXED = '999-1+deb12u1';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-security-'));
@@ -30,7 +31,7 @@ function writeRecipe(): void {
   write('recipe.yaml', stringify({ name: 'patched', instanceType: 't3.small', files, test: { commands } }));
 }
 
-suite('security updates', { timeout: 900_000 }, () => {
+suite('security updates', { timeout: deadlineMs(900) }, () => {
   const images: string[] = [];
   before(async () => {
     await sharedSandbox();

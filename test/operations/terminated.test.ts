@@ -5,7 +5,6 @@
 import type { WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { MAY_STAY } from './harness/end-state.ts';
 import { drawPoints, seed } from '../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
@@ -14,6 +13,7 @@ import { resetAccount } from './harness/reset-account.ts';
 import { runPhase, type Phase } from './harness/run.ts';
 import { nextRun, withWorker } from './harness/scenario.ts';
 import { createOtherZone, createZone, prepareDestroy } from './harness/scenarios.ts';
+import { untilValue } from '../waiting.ts';
 
 /** Longer than it takes to terminate the operation, shorter than a request may take. */
 const LATE_MS = 1_500;
@@ -56,12 +56,17 @@ suite('zones whose creation was terminated', () => {
 
   /** Terminates the operation after RunInstances was sent and before it takes effect. */
   async function terminateAtLaunch(handle: WorkflowHandle | undefined): Promise<void> {
-    while (!(await lab.front.hasFaultFired('RunInstances'))) await sleep(50);
+    await untilValue(() => lab.front.hasFaultFired('RunInstances'), Boolean, 120, 50);
     await handle?.terminate('by the harness, as its machines are launched');
   }
 
   async function terminateAfter(handle: WorkflowHandle | undefined, events: number): Promise<void> {
-    while (((await handle?.describe())?.historyLength ?? 0) < events) await sleep(50);
+    await untilValue(
+      async () => ((await handle?.describe())?.historyLength ?? 0) >= events,
+      Boolean,
+      120,
+      50,
+    );
     await handle?.terminate(`by the harness, after event ${events}`);
   }
 

@@ -32,8 +32,8 @@ import { payloadEncryptionOptions } from '../../workers/payload-encryption.ts';
 import { inActivity, SETTINGS } from '../activities/run-handler.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { startWorker } from '../workers/worker.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { BUCKET, EncryptionEnvironment, KMS_ALIAS } from './environment.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 const { workflowservice, history } = protos.temporal.api;
 /** Every text that a user or the border supplies here contains this word. */
@@ -97,7 +97,7 @@ async function createKey(...flags: readonly string[]): Promise<PayloadKeySetting
 }
 
 const until = (wanted: (explanation: Explanation) => boolean): Promise<Explanation> =>
-  eventually(
+  untilValue(
     async () => (await explainOperation(client, ID).catch(() => undefined))?.explanation,
     (seen) => seen !== undefined && wanted(seen),
   ) as Promise<Explanation>;
@@ -157,7 +157,7 @@ async function doctorFindings(settings: PayloadEncryptionSettings | undefined, c
     .join('\n');
 }
 
-suite('payload encryption', { timeout: 600_000 }, () => {
+suite('payload encryption', { timeout: deadlineMs(600) }, () => {
   before(async () => {
     environment = await EncryptionEnvironment.open();
     await Promise.all([environment.restartWorkers(), environment.restartProxy()]);
@@ -317,7 +317,7 @@ suite('payload encryption', { timeout: 600_000 }, () => {
             await page.waitForTimeout(500);
             return `${[...calls].join()} ${(await Promise.all(frames)).join()}`;
           };
-          await eventually(read, (shown) => shown.includes(text), 20_000);
+          await untilValue(read, (shown) => shown.includes(text), 20);
         }
         await expectOnTab('history', `"${BUCKET}"`);
         await expectOnTab('user-metadata', `${PRIVATE} failure`);
@@ -330,7 +330,7 @@ suite('payload encryption', { timeout: 600_000 }, () => {
     await environment.restartWorkers({ keys: [fileKey], encryptWith: fileKey.id });
     await useKeys(rotated);
     await client.workflow.getHandle(ID).signal('roll-back', { question, reason: `${PRIVATE} signal` });
-    await eventually(
+    await untilValue(
       () =>
         environment.workerLog
           .split('\n')
@@ -360,7 +360,7 @@ suite('payload encryption', { timeout: 600_000 }, () => {
     const described = await client.workflowService.describeSchedule({ namespace: 'default', scheduleId: ID });
     const bytes = workflowservice.v1.DescribeScheduleResponse.encode(described).finish();
     assertEncrypted(Buffer.from(bytes).toString('latin1'), fileKey);
-    await eventually(
+    await untilValue(
       async () => (await cli('schedule', 'list')).stdout,
       (text) => text.includes(ID),
     );
@@ -377,7 +377,7 @@ suite('payload encryption', { timeout: 600_000 }, () => {
       bucket: BUCKET,
     });
     const input = { lease: { none: 'a-test' }, most: 1, environment: 'prod.example.com' };
-    const [terminated] = await eventually(
+    const [terminated] = await untilValue(
       () => inActivity(() => activities['records.complete'](input)),
       (found) => found.length > 0,
     );

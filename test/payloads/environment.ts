@@ -32,7 +32,8 @@ import { activeZone } from '../decisions/zones.ts';
 import { zoneFacts } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startWorker, type RunningWorker } from '../workers/worker.ts';
-import { eventually, realServer } from '../workflows/toy-runtime.ts';
+import { realServer } from '../workflows/toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 export const KMS_ALIAS = 'alias/zonewright-payloads';
 export const BUCKET = zoneFacts().bucket;
@@ -157,7 +158,7 @@ export class EncryptionEnvironment {
     this.#stopProxy = () => (proxy.kill(), ended);
     let log = '';
     proxy.stderr.on('data', (text: Buffer) => (log += String(text)));
-    await eventually(
+    await untilValue(
       () => log,
       (text) => text.includes('zone proxy ready'),
     );

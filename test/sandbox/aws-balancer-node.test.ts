@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { BalancerListener } from '../../sandbox/balancer/model.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 
 const HOST = '127.0.0.1';
 

@@ -36,9 +36,9 @@ import {
   QUICK,
   startAwsProxy,
   TRUSTS_ACCOUNT,
-  until,
   type TestAwsProxy,
 } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 const Bucket = 'zone-store';
 let front: TestAwsProxy;
@@ -230,7 +230,7 @@ test('unknown keys, wrong secrets and missing tokens fail with each service’s 
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html
 test('a machine loses access when its role’s policy is deleted', async () => {
-  await until(async () => front.machines.running().includes(instanceId));
+  await untilValue(async () => front.machines.running().includes(instanceId));
   await front.iam.send(new DeleteRolePolicyCommand({ RoleName: 'border', PolicyName: 'own' }));
   const s3 = new S3Client({ ...asMachine(), forcePathStyle: true });
   assert.equal(

@@ -20,14 +20,8 @@ import { CreateHostedZoneCommand, GetHostedZoneCommand } from '@aws-sdk/client-r
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
-import {
-  ADMIN,
-  clientSettings,
-  errorCodeOf,
-  startAwsProxy,
-  until,
-  type TestAwsProxy,
-} from './aws-proxy-fixture.ts';
+import { ADMIN, clientSettings, errorCodeOf, startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 const Bucket = 'zone-store';
 let front: TestAwsProxy;
@@ -144,8 +138,8 @@ test('a delayed call takes effect after the client has seen it fail, even if it 
   const get = () => front.s3.send(new GetObjectCommand({ Bucket, Key: 'late' }));
   assert.equal(await errorCodeOf(get()), 'NoSuchKey');
   await sleep(500);
-  await until(async () => (await countVpcs()) === vpcs + 1);
-  const got = await until(() => get().catch(() => undefined));
+  await untilValue(async () => (await countVpcs()) === vpcs + 1);
+  const got = await untilValue(() => get().catch(() => undefined));
   assert.equal(await got.Body?.transformToString(), 'late');
 });
 
@@ -164,7 +158,7 @@ test('with stale reads, a new resource is missing from lists and lookups for a w
   const get = () => front.ec2.send(new DescribeVpcsCommand({ VpcIds: [id] }));
   assert.equal(await countVpcs(), vpcs);
   assert.equal(await errorCodeOf(get()), 'InvalidVpcID.NotFound');
-  await until(async () => (await countVpcs()) === vpcs + 1);
+  await untilValue(async () => (await countVpcs()) === vpcs + 1);
   assert.equal((await get()).Vpcs?.length, 1);
   await front.iam.send(new CreateRoleCommand({ RoleName: 'stale', AssumeRolePolicyDocument: '{}' }));
   const role = () => front.iam.send(new GetRoleCommand({ RoleName: 'stale' }));
@@ -174,7 +168,7 @@ test('with stale reads, a new resource is missing from lists and lookups for a w
   );
   const zone = () => front.route53.send(new GetHostedZoneCommand({ Id: HostedZone!.Id! }));
   assert.equal(await errorCodeOf(zone()), 'NoSuchHostedZone');
-  await until(
+  await untilValue(
     async () => (await errorCodeOf(role())) === 'no error' && (await errorCodeOf(zone())) === 'no error',
   );
 });

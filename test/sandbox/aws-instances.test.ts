@@ -30,7 +30,8 @@ import {
   type TagSpecification,
 } from '@aws-sdk/client-ec2';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
-import { errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { errorCodeOf, startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 let front: TestAwsProxy;
 let SubnetId: string;
@@ -61,7 +62,7 @@ const describeInstance = async (id: string): Promise<Instance> => {
   return found.Reservations![0]!.Instances![0]!;
 };
 const waitForState = (id: string, state: string): Promise<Instance> =>
-  until(async () => {
+  untilValue(async () => {
     const instance = await describeInstance(id);
     return instance.State?.Name === state && instance;
   });
@@ -271,7 +272,7 @@ test('an image adds a stopped instance’s disk as a layer, which is kept while 
     (await front.ec2.send(new DescribeImagesCommand({ ImageIds: [ImageId] }))).Images![0]!;
   assert.equal((await describe()).State, 'pending');
   assert.equal(await errorCodeOf(launch({ ImageId })), 'InvalidAMIID.Unavailable');
-  await until(async () => (await describe()).State === 'available');
+  await untilValue(async () => (await describe()).State === 'available');
   const byTag = await front.ec2.send(
     new DescribeImagesCommand({ Owners: ['self'], Filters: [{ Name: 'tag:recipe', Values: ['zone'] }] }),
   );
@@ -323,7 +324,7 @@ test('an image registered from a snapshot keeps the snapshot’s id and requires
   const described = await front.ec2.send(new DescribeImagesCommand({ ImageIds: [ImageId] }));
   assert.equal(described.Images?.[0]?.BlockDeviceMappings?.[0]?.Ebs?.SnapshotId, SnapshotId);
   assert.equal(described.Images?.[0]?.ImdsSupport, 'v2.0');
-  await until(async () => {
+  await untilValue(async () => {
     const { Images } = await front.ec2.send(new DescribeImagesCommand({ ImageIds: [ImageId] }));
     return Images?.[0]?.State === 'available';
   });

@@ -23,6 +23,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { createS3StoreFolders, versitygwStoreArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
 import { loadResponseValidator } from './response-validator.ts';
+import { untilValue } from '../waiting.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };
 export const ACCOUNT = '123456789012';
@@ -278,16 +279,6 @@ export async function errorCodeOf(call: Promise<unknown>): Promise<string> {
   return 'no error';
 }
 
-export async function until<T>(check: () => Promise<T | undefined | false>, ms = 5000): Promise<T> {
-  const end = Date.now() + ms;
-  for (;;) {
-    const found = await check();
-    if (found !== undefined && found !== false) return found;
-    if (Date.now() > end) throw new Error(`The condition was not met within ${ms} ms`);
-    await sleep(25);
-  }
-}
-
 /** Starts a server and waits until it listens. The server is killed when the test process exits. */
 export async function startServer(
   command: string,
@@ -299,7 +290,7 @@ export async function startServer(
   // A server that fails to start in time must neither keep the test process alive nor outlive it.
   child.unref();
   process.once('exit', () => child.kill('SIGKILL'));
-  await until(() => accepts(port), 120_000);
+  await untilValue(() => accepts(port), undefined, 120);
   return child;
 }
 

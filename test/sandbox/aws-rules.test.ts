@@ -35,7 +35,8 @@ import {
   CreateInstanceProfileCommand,
   CreateRoleCommand,
 } from '@aws-sdk/client-iam';
-import { errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { errorCodeOf, startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 let front: TestAwsProxy;
 before(async () => {
@@ -86,7 +87,7 @@ test('a repeated client token returns the same instance, unless the parameters d
   };
   const [id, state] = await launch();
   assert.equal(state, 'pending');
-  await until(async () => (await launch())[1] === 'running');
+  await untilValue(async () => (await launch())[1] === 'running');
   assert.equal((await launch())[0], id);
   assert.equal(await errorCodeOf(launch({ InstanceType: 't3.large' })), 'IdempotentParameterMismatch');
   // Client tokens are zonal: the same token creates another instance in another availability zone.
@@ -140,7 +141,7 @@ test('a NAT gateway becomes available, uses an address of its subnet, and releas
   assert.equal(State, 'pending');
   assert.match(NatGatewayAddresses![0]!.PrivateIp!, /^172\.\d+\.0\.10$/);
   assert.equal(front.network.model?.natGateways.find((each) => each.id === id)?.available, false);
-  await until(async () => (await natGateway(id)).State === 'available');
+  await untilValue(async () => (await natGateway(id)).State === 'available');
   assert.equal((await create()).NatGatewayId, id);
   const tagged = async (value: string): Promise<number> => {
     const Filter = [{ Name: 'tag:owner', Values: [value] }];
@@ -148,7 +149,7 @@ test('a NAT gateway becomes available, uses an address of its subnet, and releas
   };
   await front.ec2.send(new CreateTagsCommand({ Resources: [id], Tags: [{ Key: 'owner', Value: 'us' }] }));
   assert.deepEqual([await tagged('us'), await tagged('them')], [1, 0], 'found by its tags only');
-  await until(async () => front.network.model?.natGateways.find((each) => each.id === id)?.available);
+  await untilValue(async () => front.network.model?.natGateways.find((each) => each.id === id)?.available);
   assert.equal(
     await errorCodeOf(front.ec2.send(new ReleaseAddressCommand({ AllocationId }))),
     'InvalidIPAddress.InUse',
@@ -159,8 +160,8 @@ test('a NAT gateway becomes available, uses an address of its subnet, and releas
     await errorCodeOf(front.ec2.send(new DeleteSubnetCommand({ SubnetId }))),
     'DependencyViolation',
   );
-  await until(async () => (await natGateway(id)).State === 'deleted');
-  const { Addresses } = await until(async () => {
+  await untilValue(async () => (await natGateway(id)).State === 'deleted');
+  const { Addresses } = await untilValue(async () => {
     const found = await front.ec2.send(new DescribeAddressesCommand({ AllocationIds: [AllocationId!] }));
     return found.Addresses?.[0]?.AssociationId === undefined && found;
   });
@@ -174,7 +175,7 @@ test('a NAT gateway in a VPC without an internet gateway fails with Gateway.NotA
   const { SubnetId } = await makeNetwork();
   const { AllocationId } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
   const { NatGateway } = await front.ec2.send(new CreateNatGatewayCommand({ SubnetId, AllocationId }));
-  const failed = await until(async () => {
+  const failed = await untilValue(async () => {
     const found = await natGateway(NatGateway!.NatGatewayId!);
     return found.State === 'failed' && found;
   });
@@ -228,7 +229,7 @@ test('resources in use cannot be deleted, but deleting in dependency order succe
   );
   assert.deepEqual([...new Set(codes)], ['DependencyViolation']);
   await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));
-  await until(async () => {
+  await untilValue(async () => {
     const { NetworkInterfaces } = await front.ec2.send(
       new DescribeNetworkInterfacesCommand({ Filters: [{ Name: 'vpc-id', Values: [VpcId] }] }),
     );
@@ -266,7 +267,7 @@ test('a new instance profile is not visible to launches for a while', async () =
     message:
       'Value (fresh) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance Profile name',
   });
-  const { Instances } = await until(() => launch().catch(() => undefined));
+  const { Instances } = await untilValue(() => launch().catch(() => undefined));
   assert.match(Instances![0]!.IamInstanceProfile!.Arn!, /instance-profile\/fresh$/);
 });
 

@@ -12,7 +12,8 @@ import {
   RunInstancesCommand,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
-import { errorCodeOf, QUICK, startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { errorCodeOf, QUICK, startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 /** Long enough to observe intermediate states on a busy host. */
 const SLOW_MS = 5_000;
@@ -32,7 +33,7 @@ const create = async (AvailabilityZone: string): Promise<string> =>
 const describeVolume = async (id: string) =>
   (await front.ec2.send(new DescribeVolumesCommand({ VolumeIds: [id] }))).Volumes![0]!;
 const waitForState = (id: string, state: string) =>
-  until(async () => (await describeVolume(id)).State === state, 4 * SLOW_MS);
+  untilValue(async () => (await describeVolume(id)).State === state, undefined, (4 * SLOW_MS) / 1_000);
 
 // https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
 test('a volume attaches after a delay to a running instance in its availability zone, and outlives the instance', async () => {
@@ -52,20 +53,20 @@ test('a volume attaches after a delay to a running instance in its availability 
     const { Reservations } = await ec2.send(new DescribeInstancesCommand({ InstanceIds: [InstanceId] }));
     return Reservations![0]!.Instances![0]!.State!.Name === state;
   };
-  await until(isIn('running'), 4 * SLOW_MS);
+  await untilValue(isIn('running'), undefined, (4 * SLOW_MS) / 1_000);
   machines.bootMs = 50;
   assert.equal(await errorCodeOf(attach(elsewhere)), 'InvalidVolume.ZoneMismatch');
   assert.equal((await attach(id)).State, 'attaching');
   assert.deepEqual([(await describeVolume(id)).State, machines.attached], ['in-use', []]);
   assert.equal(await errorCodeOf(attach(id)), 'VolumeInUse');
-  await until(async () => machines.attached.length > 0, 4 * SLOW_MS);
+  await untilValue(async () => machines.attached.length > 0, undefined, (4 * SLOW_MS) / 1_000);
   const [attachment] = (await describeVolume(id)).Attachments!;
   assert.deepEqual([attachment?.State, attachment?.DeleteOnTermination], ['attached', false]);
   assert.equal(await errorCodeOf(ec2.send(new DeleteVolumeCommand({ VolumeId: id }))), 'VolumeInUse');
   await ec2.send(new DetachVolumeCommand({ VolumeId: id, InstanceId }));
   assert.equal((await attach(id)).State, 'attaching');
   await ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));
-  await until(isIn('terminated'));
+  await untilValue(isIn('terminated'));
   await waitForState(id, 'available');
   assert.ok(!machines.removed.includes(id));
   await ec2.send(new DeleteVolumeCommand({ VolumeId: id }));

@@ -15,7 +15,8 @@ import {
 import { activeHealthChecks } from '../../sandbox/aws/route53/health-checks.ts';
 import { openDns, type Dns } from '../../sandbox/dns/open-dns.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 const run = promisify(execFile);
 const ROOT = '198.18.255.53';
@@ -79,11 +80,11 @@ test('a hosted zone resolves from the root only once its parent delegates to it'
   const child = await createZone('zone03.dev.zonewright.test');
   await put(parent.id, 'www.dev.zonewright.test', 'A', ['192.0.2.1']);
   await put(child.id, 'api.zone03.dev.zonewright.test', 'A', ['192.0.2.7', '192.0.2.8']);
-  await until(
+  await untilValue(
     async () => JSON.stringify(await query(RESOLVER, 'www.dev.zonewright.test', 'A')) === '["192.0.2.1"]',
   );
   const own = front.front.route53.store.zones.get(child.id.split('/').at(-1)!)!.delegationSet.addresses;
-  const atServer = await until(async () => {
+  const atServer = await untilValue(async () => {
     const found = await query(own[2]!, 'api.zone03.dev.zonewright.test', 'A');
     return Array.isArray(found) && (found as string[]);
   });
@@ -99,7 +100,7 @@ test('a hosted zone resolves from the root only once its parent delegates to it'
     'NS',
     child.servers.map((server) => `${server}.`),
   );
-  const walked = await until(async () => {
+  const walked = await untilValue(async () => {
     const found = await query(RESOLVER, 'api.zone03.dev.zonewright.test', 'A');
     return Array.isArray(found) && (found as string[]);
   });
@@ -128,7 +129,7 @@ test('other record types, wildcards and aliases are served', async () => {
   await front.route53.send(
     new ChangeResourceRecordSetsCommand({ HostedZoneId: zone.id, ChangeBatch: { Changes: [alias] } }),
   );
-  await until(async () => Array.isArray(await at('alias.types.zonewright.test', 'A')));
+  await untilValue(async () => Array.isArray(await at('alias.types.zonewright.test', 'A')));
   assert.deepEqual(await at('alias.types.zonewright.test', 'A'), ['192.0.2.9']);
   assert.deepEqual(await at('anything.types.zonewright.test', 'CNAME'), ['types.zonewright.test']);
   assert.deepEqual(await at('anything.types.zonewright.test', 'A'), ['192.0.2.9']);
@@ -143,7 +144,7 @@ test('a hosted zone resolves only after its domain is registered and until it is
   await put(id, 'a.short.zonewright.test', 'A', ['192.0.2.3']);
   assert.equal(await query(RESOLVER, 'a.short.zonewright.test', 'A'), 'ENOTFOUND');
   dns.register('short.zonewright.test');
-  await until(async () => Array.isArray(await query(RESOLVER, 'a.short.zonewright.test', 'A')));
+  await untilValue(async () => Array.isArray(await query(RESOLVER, 'a.short.zonewright.test', 'A')));
   const { ResourceRecordSets } = await front.route53.send(
     new ListResourceRecordSetsCommand({ HostedZoneId: id }),
   );
@@ -154,8 +155,12 @@ test('a hosted zone resolves only after its domain is registered and until it is
     new ChangeResourceRecordSetsCommand({ HostedZoneId: id, ChangeBatch: { Changes } }),
   );
   await front.route53.send(new DeleteHostedZoneCommand({ Id: id }));
-  await until(async () => (await query(ROOT, 'short.zonewright.test', 'NS')) === 'ENOTFOUND');
-  await until(async () => (await query(RESOLVER, 'a.short.zonewright.test', 'A')) === 'ENOTFOUND', 8000);
+  await untilValue(async () => (await query(ROOT, 'short.zonewright.test', 'NS')) === 'ENOTFOUND');
+  await untilValue(
+    async () => (await query(RESOLVER, 'a.short.zonewright.test', 'A')) === 'ENOTFOUND',
+    undefined,
+    8,
+  );
 });
 
 // https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/health-checks-how-route-53-chooses-records.html
@@ -193,10 +198,10 @@ test('weighted records are served in turn, except those that fail their health c
     .addresses;
   const answer = async () =>
     String(await query(address, 'any.shared.zonewright.test', 'CNAME')).split('.')[0];
-  for (const host of ['one', 'two']) await until(async () => (await answer()) === host, 20_000);
+  for (const host of ['one', 'two']) await untilValue(async () => (await answer()) === host, undefined, 20);
   endpoint.close();
   const [check] = activeHealthChecks(front.front.route53.store);
-  await until(async () => check?.isHealthy === false, 30_000);
-  await until(async () => (await answer()) === 'one', 20_000);
+  await untilValue(async () => check?.isHealthy === false, undefined, 30);
+  await untilValue(async () => (await answer()) === 'one', undefined, 20);
   for (let attempt = 0; attempt < 5; attempt++) assert.equal(await answer(), 'one');
 });

@@ -26,7 +26,7 @@ import { sandboxStatePath, type SandboxState } from '../../sandbox/state.ts';
 import { getSandboxStatus } from '../../sandbox/status.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
-import { until } from './aws-proxy-fixture.ts';
+import { untilValue } from '../waiting.ts';
 
 const FOLDER = '/var/lib/zonewright';
 const BOOT_MS = 60_000;
@@ -57,12 +57,16 @@ async function bootMachines(state: SandboxState): Promise<readonly string[]> {
       new RunInstancesCommand({ ImageId: Images?.[0]?.ImageId, SubnetId: Subnet?.SubnetId, ...counts }),
     );
     const InstanceIds = Instances.map(({ InstanceId = '' }) => InstanceId);
-    await until(async () => {
-      const { Reservations } = await ec2.send(new DescribeInstancesCommand({ InstanceIds }));
-      return Reservations?.flatMap((each) => each.Instances ?? []).every(
-        ({ State }) => State?.Name === 'running',
-      );
-    }, BOOT_MS);
+    await untilValue(
+      async () => {
+        const { Reservations } = await ec2.send(new DescribeInstancesCommand({ InstanceIds }));
+        return Reservations?.flatMap((each) => each.Instances ?? []).every(
+          ({ State }) => State?.Name === 'running',
+        );
+      },
+      undefined,
+      BOOT_MS / 1_000,
+    );
     return InstanceIds;
   } finally {
     ec2.destroy();
@@ -119,7 +123,7 @@ test('down removes everything of a sandbox that was killed with running machines
   const processes = findSandboxProcesses(home);
   assert.ok(state.processes.every(({ pid }) => processes.some((each) => each.pid === pid)));
   killProcesses([...processes.map(({ pid }) => pid), ...findNspawnProcessesInFolder(folder)]);
-  await until(() =>
+  await untilValue(() =>
     Promise.resolve(!processes.some(isAlive) && findNspawnProcessesInFolder(folder).length === 0),
   );
   rmSync(sandboxStatePath(home));

@@ -6,7 +6,6 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { sandboxContextFile } from '../../domain/context.ts';
 import { reservedSandboxIndex } from '../../sandbox/addresses.ts';
@@ -28,6 +27,7 @@ import { getSandboxStatus } from '../../sandbox/status.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { bringSandboxUp, type SandboxProgress } from '../../sandbox/up.ts';
 import { httpService } from './supervisor-services.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 let home: string;
 const environment = async () => {};
@@ -49,7 +49,7 @@ async function assertNothingLeft(index: number | undefined): Promise<void> {
   assert.equal(reservedSandboxIndex(home), undefined);
 }
 
-describe('up()', { timeout: 60_000 }, () => {
+describe('up()', { timeout: deadlineMs(60) }, () => {
   test('starts services in order and writes private state files, and status() reports the processes', async () => {
     const ports = [await findFreeLocalPort(), await findFreeLocalPort()] as const;
     const events: string[] = [];
@@ -205,7 +205,7 @@ describe('up()', { timeout: 60_000 }, () => {
   });
 });
 
-describe('down()', { timeout: 60_000 }, () => {
+describe('down()', { timeout: deadlineMs(60) }, () => {
   test('stops only its own processes and keeps images, which reset() removes', async () => {
     const bystander = spawn('sleep', ['1000'], { stdio: 'ignore' });
     try {
@@ -244,7 +244,7 @@ describe('down()', { timeout: 60_000 }, () => {
     const { processes, addresses } = await start([
       httpService('parent', await findFreeLocalPort(), 'parent'),
     ]);
-    while (findSandboxProcesses(home).length < 2) await sleep(20);
+    await untilValue(() => findSandboxProcesses(home).length >= 2, Boolean, 120, 20);
     mkdirSync(join(home, 'mounted'));
     await runCommand('mount', ['-t', 'tmpfs', 'none', join(home, 'mounted')]);
     await runCommand('truncate', ['-s', '1M', join(home, 'disk')]);
@@ -252,7 +252,7 @@ describe('down()', { timeout: 60_000 }, () => {
     await runCommand('ip', ['netns', 'add', `zw${addresses.index}-stray`]);
     rmSync(sandboxStatePath(home));
     for (const { pid } of processes) process.kill(pid, 'SIGKILL');
-    while (processes.some(isAlive)) await sleep(20);
+    await untilValue(() => !processes.some(isAlive), Boolean, 120, 20);
     const left = await findLeftoverSandboxResources({ home, index: addresses.index, instances: [] });
     const kinds = left.map((line) => line.split(/ (?=\S+$)/)[0]);
     assert.deepEqual(kinds, ['process', 'mount', 'loop device', 'network namespace']);
@@ -272,7 +272,7 @@ describe('down()', { timeout: 60_000 }, () => {
       stdio: 'inherit',
     });
     const ended = once(starter, 'close');
-    while ((readSandboxState(home)?.processes.length ?? 0) < 2) await sleep(20);
+    await untilValue(() => (readSandboxState(home)?.processes.length ?? 0) >= 2, Boolean, 120, 20);
     starter.kill('SIGKILL');
     await ended;
     const processes = readSandboxState(home)?.processes ?? [];
@@ -299,7 +299,7 @@ describe('down()', { timeout: 60_000 }, () => {
   });
 });
 
-test('terminateProcesses() kills a process that ignores SIGTERM', { timeout: 10_000 }, async () => {
+test('terminateProcesses() kills a process that ignores SIGTERM', { timeout: deadlineMs(10) }, async () => {
   const script = `process.on('SIGTERM', () => {}); setInterval(() => {}, 1000); console.log('ready');`;
   const stubborn = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = once(stubborn, 'close');
@@ -313,7 +313,7 @@ test('terminateProcesses() kills a process that ignores SIGTERM', { timeout: 10_
 test('status() reports a dead process', async () => {
   const { processes } = await start([httpService('one', await findFreeLocalPort())]);
   process.kill(processes[0]?.pid ?? 0, 'SIGKILL');
-  while (processes.some(isAlive)) await sleep(20);
+  await untilValue(() => !processes.some(isAlive), Boolean, 120, 20);
   const now = await getSandboxStatus({ home });
   assert.equal(now.state, 'partly');
   assert.equal(now.processes[0]?.alive, false);

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { ServiceHarness } from './harness.ts';
 import { HollowService, untilSoaking } from './hollow-service.ts';
@@ -18,7 +18,7 @@ after(() => lab.close());
 
 const LONG = { soakSeconds: 300 };
 const namespace = 'default';
-const core = () => connectKubernetes(lab.zone.access.kubernetes, AbortSignal.timeout(60_000)).core;
+const core = () => connectKubernetes(lab.zone.access.kubernetes, AbortSignal.timeout(deadlineMs(60))).core;
 
 async function running(name, tag = '1', instances = 2) {
   const service = new HollowService(lab, name, instances);
@@ -59,7 +59,7 @@ const BAD_RELEASES = {
   'crash-loop': /cannot run: container "web" ended with/,
 };
 
-suite('a roll', { concurrency: 5, timeout: 600_000 }, () => {
+suite('a roll', { concurrency: 5, timeout: deadlineMs(600) }, () => {
   for (const [tag, message] of Object.entries(BAD_RELEASES))
     test(`stops a release (${tag}), and returns the traffic before it asks`, async (t) => {
       const service = await running(tag);

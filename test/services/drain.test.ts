@@ -18,7 +18,7 @@ import {
   SETTINGS,
   uniqueOwner,
 } from '../activities/run-handler.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { ServiceHarness } from './harness.ts';
 import { HollowService } from './hollow-service.ts';
 import { autoscaler, deployment, read } from './manifest-fixtures.ts';
@@ -239,7 +239,7 @@ async function leaveStandIn(t, count) {
     const open = request(`${service.url}echo`, { method: 'POST', agent: false });
     t.after(() => open.destroy());
     open.write('begun');
-    const [response] = await once(open, 'response', { signal: AbortSignal.timeout(5_000) });
+    const [response] = await once(open, 'response', { signal: AbortSignal.timeout(deadlineMs(5)) });
     const body = text(response).catch(() => 'cut');
     const end = async () => {
       open.end(', ended');

@@ -6,7 +6,7 @@ import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import type { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { startHttpLoadGenerator, type LoadGenerator } from '../../sandbox/load/load.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import type { ServiceHarness } from './harness.ts';
 
 const PORT = 8080;
@@ -61,7 +61,7 @@ export class HollowService {
     const counts: Record<string, number> = {};
     for (let sent = 0; sent < requests; sent++) {
       // After a reload, the old process would serve one more request on a kept-alive connection.
-      const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(10_000) };
+      const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(deadlineMs(10)) };
       const tag = (await (await fetch(this.url, options)).text()).trim().replace('web:', '');
       counts[tag] = (counts[tag] ?? 0) + 1;
     }

@@ -12,12 +12,12 @@ import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';
 import { syncServiceHostListsToEtcd } from '../../activities/service/host-groups.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 const PORT = 8080;
 const options = rollOptionsSchema.parse({ soakSeconds: 0, giveUpSeconds: 60 });
 
-suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
+suite('rolls in a zone without machines', { timeout: deadlineMs(480) }, () => {
   let lab: ServiceHarness<HollowZone>;
   before(async () => {
     lab = await ServiceHarness.open(await HollowZone.make());

@@ -10,7 +10,7 @@ import { readServiceRouting } from '../../activities/service/routing.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { ServiceHarness, ZONE } from './harness.ts';
 import { HollowService, untilSoaking } from './hollow-service.ts';
@@ -22,9 +22,9 @@ before(async () => {
 });
 after(() => lab.close());
 
-const apis = () => connectKubernetes(lab.zone.access.kubernetes, AbortSignal.timeout(60_000));
+const apis = () => connectKubernetes(lab.zone.access.kubernetes, AbortSignal.timeout(deadlineMs(60)));
 const api = () =>
-  createKubernetesObjectClient(lab.zone.access.kubernetes, AbortSignal.timeout(60_000), {
+  createKubernetesObjectClient(lab.zone.access.kubernetes, AbortSignal.timeout(deadlineMs(60)), {
     manager: 'kubectl',
   });
 const get = (namespace, kind, name, apiVersion = 'v1') =>
@@ -294,10 +294,14 @@ suite('services from manifests', { concurrency: 4 }, () => {
     assert.equal((await load.stop()).failed, 0);
   });
 
-  test('without any surge, the only pod stops before its successor starts', { timeout: 90_000 }, async () => {
-    const spec = { replicas: 1, strategy: { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } } };
-    await apply('single', [deployment('single', { spec })]);
-    await apply('single', [deployment('single', { spec, tag: '2' })]);
-    assert.deepEqual(namesOf(await podsIn('single')), ['single-g2-2']);
-  });
+  test(
+    'without any surge, the only pod stops before its successor starts',
+    { timeout: deadlineMs(90) },
+    async () => {
+      const spec = { replicas: 1, strategy: { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } } };
+      await apply('single', [deployment('single', { spec })]);
+      await apply('single', [deployment('single', { spec, tag: '2' })]);
+      assert.deepEqual(namesOf(await podsIn('single')), ['single-g2-2']);
+    },
+  );
 });

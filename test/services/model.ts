@@ -24,6 +24,7 @@ import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts'
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';
 import type { TestZone } from './harness.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const TICK_MS = 100;
 const START_MS = 150;
@@ -165,7 +166,7 @@ export class ModelZone implements TestZone {
       metadata?.labels?.[SERVICE_LABEL] === service &&
       metadata.labels[INSTANCE_NUMBER_LABEL] === String(number);
     this.isBad = isTarget;
-    const { core } = connectKubernetes(this.access.kubernetes, AbortSignal.timeout(5_000));
+    const { core } = connectKubernetes(this.access.kubernetes, AbortSignal.timeout(deadlineMs(5)));
     const pod = (await core.listNamespacedPod({ namespace: SERVICES_NAMESPACE })).items.find(isTarget);
     const status = { conditions: [{ type: 'ContainersReady', status: 'False' }] };
     await core.patchNamespacedPodStatus({
@@ -268,7 +269,7 @@ async function observe(
 export async function waitForApiServer(access: KubernetesAccess): Promise<void> {
   for (;;) {
     try {
-      const signal = AbortSignal.timeout(5_000);
+      const signal = AbortSignal.timeout(deadlineMs(5));
       await connectKubernetes(access, signal).core.readNamespace({ name: SERVICES_NAMESPACE });
       // The controllers exit if they start before it is healthy.
       if ((await sendApiServerGetRequest(access, '/healthz', signal)).status === 200) return;

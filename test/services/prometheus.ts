@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runPrometheus, type RunningPrometheus } from '../workers/run-prometheus.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 const SCRAPE_INTERVAL = '100ms';
 
@@ -44,7 +44,7 @@ export class TestPrometheus {
 
   /** Waits until the query returns a value. */
   async has(query: string): Promise<void> {
-    await eventually(
+    await untilValue(
       async () => JSON.stringify(await this.#running?.fetchApi(`query?query=${encodeURIComponent(query)}`)),
       (response) => response.includes('"value":'),
     );

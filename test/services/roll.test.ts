@@ -12,6 +12,7 @@ import type { RollResult } from '../../workflows/service/roll.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { ServiceHarness } from './harness.ts';
 import { ModelZone } from './model.ts';
+import { untilValue } from '../waiting.ts';
 
 const N = 3;
 const MAX_EVENTS = 2_000;
@@ -134,7 +135,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
       // Instances that were deregistered before an abort are back by now, and must not drop out again.
       lab.zone.fewest.delete('scaled');
       const { rounds } = lab.zone;
-      await eventually(async () => lab.zone.rounds > rounds + 6);
+      await untilValue(async () => lab.zone.rounds > rounds + 6, undefined, 180, 10);
       const stay = abortIn === undefined ? num_instances : before;
       assert.equal(lab.zone.fewest.get('scaled'), stay);
       return lab.zone.routed('scaled').toSorted((one, other) => one - other);
@@ -184,7 +185,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     await untilStep(handle, 'withdraw');
     lab.zone.silent.add('frozen');
     assert.match(
-      await eventually(() => lostRegistrationsText(handle)),
+      await untilValue(() => lostRegistrationsText(handle), undefined, 180, 10),
       /cannot be changed while it has no registered instance|^paused: /,
     );
     const before = lab.zone.routed('frozen');
@@ -272,14 +273,6 @@ suite('services.yml in a model of a zone', () => {
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-async function eventually<T>(read: () => Promise<T | undefined | false>): Promise<T> {
-  for (const end = Date.now() + 180_000; Date.now() < end; await sleep(10)) {
-    const seen = await read();
-    if (seen !== undefined && seen !== false) return seen;
-  }
-  throw new Error('Timed out waiting for the condition');
-}
-
 /** The message about lost registrations, from a wait or from the last failure of a pending activity. */
 async function lostRegistrationsText(handle: WorkflowHandle): Promise<string | undefined> {
   const { waits } = await handle.query<Explanation>('explain');
@@ -291,10 +284,15 @@ async function lostRegistrationsText(handle: WorkflowHandle): Promise<string | u
 }
 
 const untilStep = (handle: WorkflowHandle, step: string): Promise<true> =>
-  eventually(async () => {
-    const { steps } = await handle.query<OperationProgress>('progress');
-    return steps.some((view) => view.step.startsWith(step) && view.state === 'running') || undefined;
-  });
+  untilValue(
+    async () => {
+      const { steps } = await handle.query<OperationProgress>('progress');
+      return steps.some((view) => view.step.startsWith(step) && view.state === 'running') || undefined;
+    },
+    undefined,
+    180,
+    10,
+  );
 
 function failureOf(error: unknown, type: string, message: RegExp): true {
   assert.ok(error instanceof WorkflowFailedError, String(error));

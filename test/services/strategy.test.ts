@@ -10,6 +10,7 @@ import { waitForQuestion, control, explain, refusal, type Run } from '../workflo
 import { ServiceHarness } from './harness.ts';
 import { ModelZone } from './model.ts';
 import { TestPrometheus } from './prometheus.ts';
+import { deadlineMs } from '../waiting.ts';
 
 const PAGE = join(import.meta.dirname, '../../docs/reference/operations/services.md');
 
@@ -46,7 +47,7 @@ const table = new Map(
     ]),
 );
 
-suite('the strategy of a service', { timeout: 600_000 }, () => {
+suite('the strategy of a service', { timeout: deadlineMs(600) }, () => {
   let lab: ServiceHarness<ModelZone>;
   let prometheus: TestPrometheus;
   before(async () => {

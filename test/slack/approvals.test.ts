@@ -14,9 +14,10 @@ import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { sessionArn, signIn } from '../activities/aws-sessions.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { eventually, realServer } from '../workflows/toy-runtime.ts';
+import { realServer } from '../workflows/toy-runtime.ts';
 import { killBots, startBot } from './bot-process.ts';
 import { buttonOf, CHANNEL, labelsOf, SlackStandIn, type PostedMessage } from './stand-in.ts';
+import { untilValue } from '../waiting.ts';
 
 const [ALICE, BOB, CAROL] = ['U0ALICE', 'U0BOB', 'U0CAROL'];
 const people = Object.fromEntries(
@@ -66,10 +67,10 @@ async function startWorkers(): Promise<void> {
   let log = '';
   outputs.push(() => log);
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (log += chunk));
-  await eventually(
+  await untilValue(
     () => log,
     (text) => text.includes('worker ready') || child.exitCode !== null,
-    120_000,
+    120,
   );
   assert.equal(child.exitCode, null, log);
 }
@@ -115,10 +116,10 @@ after(async () => {
 async function nextOf<T>(list: readonly T[], request: () => Promise<unknown>): Promise<T> {
   const { length } = list;
   await request();
-  return (await eventually(
+  return (await untilValue(
     () => list[length],
     (next) => next !== undefined,
-    60_000,
+    60,
   )) as T;
 }
 
@@ -138,10 +139,10 @@ test("a second person's button approves an operation, and the starter's own butt
   const start = buttonOf(plan as unknown as PostedMessage, 'Start');
   const started = await nextOf(slack.ephemeral, () => slack.click(start, { user: ALICE }));
   assert.match(started.text, /^Started `wipe-zone03`/);
-  const [message] = await eventually(
+  const [message] = await untilValue(
     () => slack.board,
     ([one]) => one !== undefined && labelsOf(one).includes('Approve'),
-    60_000,
+    60,
   );
   assert.ok(message);
   assert.match(JSON.stringify(message.blocks), /It needs a second person/);

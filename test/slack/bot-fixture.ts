@@ -10,9 +10,10 @@ import type { StepView } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
-import { eventually, ToyRuntime, type Run } from '../workflows/toy-runtime.ts';
+import { ToyRuntime, type Run } from '../workflows/toy-runtime.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
 import { CHANNEL, SlackStandIn, type Button, type PostedMessage, type Sender } from './stand-in.ts';
+import { untilValue } from '../waiting.ts';
 
 export const ALICE = 'U0ALICE';
 export const GROUP_MEMBER = 'U0BOB';
@@ -157,7 +158,7 @@ export class SlackBotFixture {
   message(id: string, wanted: (message: PostedMessage) => boolean = () => true): Promise<PostedMessage> {
     const mine = (): PostedMessage | undefined =>
       this.slack.board.find(({ metadata }) => metadata?.event_payload['id'] === id);
-    return eventually(mine, (found) => found !== undefined && wanted(found)) as Promise<PostedMessage>;
+    return untilValue(mine, (found) => found !== undefined && wanted(found)) as Promise<PostedMessage>;
   }
 
   /** Clicks a button, gives a reason in the modal, and returns the text of the bot's private reply. */
@@ -169,7 +170,7 @@ export class SlackBotFixture {
   async openModal(button: Button, sender: Sender = {}): Promise<void> {
     const before = this.slack.views.length;
     await this.slack.click(button, sender);
-    await eventually(
+    await untilValue(
       () => this.slack.views.length,
       (count) => count > before,
     );
@@ -179,7 +180,7 @@ export class SlackBotFixture {
   async answerTo(request: () => Promise<number>): Promise<Record<string, unknown>> {
     const before = this.slack.responses.length;
     await request();
-    await eventually(
+    await untilValue(
       () => this.slack.responses.length,
       (count) => count > before,
     );
@@ -192,7 +193,7 @@ export class SlackBotFixture {
   ): Promise<{ readonly user: string; readonly text: string }> {
     const before = this.slack.ephemeral.length;
     await request();
-    await eventually(
+    await untilValue(
       () => this.slack.ephemeral.length,
       (count) => count > before,
     );

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { listOperations } from '../../planning/runs/operations.ts';
 import type { Explanation } from '../../domain/explain.ts';
-import { eventually, explain, waitForExplanation, waitForQuestion } from '../workflows/toy-runtime.ts';
+import { explain, waitForExplanation, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { ALICE, GROUP, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './bot-fixture.ts';
 import { RESPONSE_URL_LIFETIME_MS } from './limits.ts';
 import { buttonOf, labelsOf, type PostedMessage } from './stand-in.ts';
+import { untilValue } from '../waiting.ts';
 
 let lab: SlackBotFixture;
 before(async () => {
@@ -30,7 +31,7 @@ test('an operation has one message that is updated in place, and its events go t
   );
   assert.equal(await lab.slack.click(buttonOf(message, 'Approve'), { user: GROUP_MEMBER }), 200);
   const answer = await lab.ephemeralReplyTo(async () => {
-    await eventually(
+    await untilValue(
       () => lab.slack.views.length,
       (count) => count > 0,
     );
@@ -54,7 +55,7 @@ test('an operation has one message that is updated in place, and its events go t
 test('nothing is sent while nothing changes', async () => {
   const run = await lab.toy({ approval: true });
   const message = await lab.message(run.workflowId, asksForApproval);
-  await eventually(
+  await untilValue(
     () => lab.slack.threadOf(message).length,
     (count) => count === 1,
   );
@@ -73,14 +74,14 @@ test('a failed step is posted to the thread with its full error', async () => {
     cloud.fail('role.create role', { type: 'CloudRefused', retryable: false }),
   );
   const message = await lab.message(run.workflowId, (one) => labelsOf(one).includes('Retry'));
-  await eventually(
+  await untilValue(
     () => lab.slack.threadOf(message).map((line) => line.text),
     (lines) =>
       lines.some((line) => /^:x: `role` failed .*```role\.create role: CloudRefused```$/s.test(line)),
   );
   run.cloud.heal('role.create role');
   await lab.slack.click(buttonOf(message, 'Retry'));
-  await eventually(
+  await untilValue(
     () => lab.slack.views.at(-1)?.private_metadata ?? '',
     (form) => form.includes('retry'),
   );
@@ -113,7 +114,7 @@ test('a button aborts an operation, and a later decision is refused in a private
   const message = await lab.message(run.workflowId, asksForApproval);
   const [abort, approve] = [buttonOf(message, 'Abort'), buttonOf(message, 'Approve')];
   await lab.slack.click(abort);
-  await eventually(
+  await untilValue(
     () => lab.slack.views.at(-1)?.private_metadata ?? '',
     (form) => form.includes('"abort"'),
   );
@@ -129,7 +130,7 @@ test('a button aborts an operation, and a later decision is refused in a private
   // Submit the same form again, then answer the question that is now closed.
   assert.equal(await lab.slack.submit('wrong zone', { retry: 1 }, form), 200);
   await lab.slack.click(approve);
-  await eventually(
+  await untilValue(
     () => lab.slack.views.at(-1)?.private_metadata ?? '',
     (one) => one.includes('approve') && one.includes(run.workflowId),
   );
@@ -144,7 +145,7 @@ test('a second answer to a question is refused with the name of the user who ans
   );
   const message = await lab.message(run.workflowId, asksForApproval);
   await lab.slack.click(buttonOf(message, 'Approve'));
-  await eventually(
+  await untilValue(
     () => lab.slack.views.at(-1)?.private_metadata ?? '',
     (one) => one.includes(run.workflowId),
   );
@@ -181,7 +182,7 @@ test('a user who is not in the policy cannot start, control or view operations',
   }
   // An authorized user opens the form, and an unauthorized user submits it.
   await lab.slack.click(buttonOf(message, 'Approve'), { user: ALICE });
-  await eventually(
+  await untilValue(
     () => lab.slack.views.length,
     (count) => count > forms,
   );
@@ -230,11 +231,11 @@ test('a start command shows the plan, and repeated clicks start only one operati
   ]);
   assert.deepEqual(statuses, [200, 200, 200]);
   const handle = lab.frame.env.client.workflow.getHandle('make-zone21');
-  await eventually(
+  await untilValue(
     () => lab.starts.length,
     (count) => count > 0,
   );
-  await eventually(
+  await untilValue(
     () =>
       handle.describe().then(
         ({ status }) => status.name,
@@ -315,7 +316,7 @@ test('a restarted bot reuses its messages, including those of operations that fi
   const ending = await lab.toy({ approval: true });
   await lab.message(asking.workflowId, asksForApproval);
   const open = await lab.message(ending.workflowId, asksForApproval);
-  await eventually(
+  await untilValue(
     () => lab.slack.threadOf(open).length,
     (count) => count === 1,
   );
@@ -337,7 +338,7 @@ test('a message is not posted twice if the response to the first post is lost', 
   lab.slack.lost.add('chat.postMessage');
   const run = await lab.toy({ approval: true });
   await lab.message(run.workflowId, asksForApproval);
-  await eventually(
+  await untilValue(
     () => lab.slack.lost.size,
     (size) => size === 0,
   );
@@ -386,7 +387,7 @@ test('ended operations are shown from their memo and record, without a query', a
   await Promise.all([quiet.handle.result(), done.handle.result(), assert.rejects(failed.handle.result())]);
   const ids = [quiet, done, failed].map(({ workflowId }) => workflowId);
   const { client } = lab.frame.env;
-  await eventually(
+  await untilValue(
     () => client.workflow.count(`WorkflowId IN ('${ids.join("', '")}') AND ExecutionStatus != 'Running'`),
     ({ count }) => count === ids.length,
   );
@@ -427,7 +428,7 @@ test('after a restart, a question is posted before the operations that ended mea
   const ended = await Promise.all([1, 2, 3, 4].map(() => lab.toy({ approval: true })));
   await Promise.all(ended.map((run) => waitForQuestion(run).then(() => run.handle.terminate())));
   const asking = await lab.toy({ approval: true });
-  await eventually(
+  await untilValue(
     () => listOperations(lab.frame.env.client, { limit: 10 }),
     (open) =>
       open.some(({ id, state }) => id === asking.workflowId && state === 'blocked') &&
@@ -497,7 +498,7 @@ test('a user is told if the modal cannot be opened', async () => {
 test('in Socket Mode the bot handles commands and buttons, reconnects, and reports its connection on /healthz', async () => {
   const { slack } = lab;
   const health = (status: number) =>
-    eventually(
+    untilValue(
       async () => (await fetch(`${slack.botUrl}/healthz`)).status,
       (found) => found === status,
     );
@@ -509,19 +510,19 @@ test('in Socket Mode the bot handles commands and buttons, reconnects, and repor
   const run = await lab.toy({ approval: true });
   const message = await lab.message(run.workflowId, asksForApproval);
   slack.socket.requestRefresh();
-  await eventually(opened, (count) => count === 2);
+  await untilValue(opened, (count) => count === 2);
   await health(200);
   assert.match(text(await lab.answerTo(() => slack.command('list'))), new RegExp(run.workflowId));
   slack.errors.set('apps.connections.open', 'internal_error');
   slack.socket.drop();
-  await eventually(opened, (count) => count > 2);
+  await untilValue(opened, (count) => count > 2);
   await health(503);
   slack.errors.clear();
   await health(200);
   assert.equal(await lab.press(buttonOf(message, 'Approve'), 'over the socket'), 'decided: approve');
   await run.handle.result();
   await lab.stopBot();
-  await eventually(
+  await untilValue(
     () => slack.socket.connections,
     (count) => count === 0,
   );

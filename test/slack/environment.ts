@@ -17,7 +17,7 @@ import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { startRefusingResolver, startResettingServer } from '../requests/refusing-servers.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 
 const BUCKET = 'slack-zone-store';
 const EXAMPLE = parse(readFileSync(join(import.meta.dirname, '../../examples/zone.yaml'), 'utf8')) as object;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { unescapeSlackText } from '../../clients/slack/text.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import { startBot, type BotProcess } from './bot-process.ts';
 import { buttonOf, CHANNEL, labelsOf, SlackStandIn, type PostedMessage } from './stand-in.ts';
 

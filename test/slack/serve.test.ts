@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { ToyOperations } from '../cli/toy-operations.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { killBots, startBot, type BotProcess } from './bot-process.ts';
 import { CHANNEL, labelsOf, SlackStandIn } from './stand-in.ts';
+import { untilValue } from '../waiting.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-slack-serve-'));
 
@@ -40,7 +40,7 @@ test('a bot that is killed and restarted updates its existing message', async ()
   const health = await fetch(`${slack.botUrl}/healthz`);
   assert.equal(health.status, 200);
   const run = await toys.start({ approval: true });
-  await eventually(
+  await untilValue(
     () => slack.board.map(labelsOf).flat(),
     (labels) => labels.includes('Approve'),
   );
@@ -52,7 +52,7 @@ test('a bot that is killed and restarted updates its existing message', async ()
   await run.handle.result();
   const second = await serve();
   const [message, ...others] = slack.board;
-  await eventually(
+  await untilValue(
     () => message?.metadata?.event_payload['ended'],
     (ended) => ended === true,
   );

@@ -5,6 +5,7 @@ import { EventEmitter, once } from 'node:events';
 import type { IncomingMessage, Server } from 'node:http';
 import { createRequire } from 'node:module';
 import type { Duplex } from 'node:stream';
+import { deadlineMs } from '../waiting.ts';
 
 interface Connection extends EventEmitter {
   send(text: string): void;
@@ -62,7 +63,7 @@ export class SocketModeEndpoint {
     assert.ok(connection, 'the bot is not connected');
     const id = randomUUID();
     connection.send(JSON.stringify({ type, envelope_id: id, payload, accepts_response_payload: true }));
-    await once(this.#acknowledgements, id, { signal: AbortSignal.timeout(30_000) });
+    await once(this.#acknowledgements, id, { signal: AbortSignal.timeout(deadlineMs(30)) });
   }
 
   /** Asks the bot to reconnect, as Slack does every few hours. */

@@ -20,7 +20,7 @@ import { bringSandboxUp } from '../../sandbox/up.ts';
 import '../aws-environment.ts';
 import { freeAddresses } from '../free-addresses.ts';
 import { installCommands, readGuide } from './guide.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
 const DOMAIN = 'prod.zonewright.test';

@@ -10,7 +10,7 @@ import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
 import { zonewright, type CliResult } from '../cli/cli.ts';
 import { AwsProxyControl } from '../operations/harness/aws-proxy-control.ts';
 
-export { until } from './until.ts';
+export { until } from '../waiting.ts';
 
 /** Isolates the CLI from the real user's configuration: an empty home, the sandbox context and a fixed actor. */
 export const USER_ENV = {

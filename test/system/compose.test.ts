@@ -32,7 +32,7 @@ import { buildImage, buildPreviousImage, loadStandIns, qualified } from './compo
 import { obtainCheckout } from './old-checkout.ts';
 import { Cli } from './old-release.ts';
 import { createStrayVpc } from './stray-vpc.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const DOMAIN = 'prod.example.com';

@@ -14,7 +14,7 @@ import { skipWithout } from '../optional-tools.ts';
 import { CHECKOUT } from '../project/checkout-copy.ts';
 import { ContainerEngine } from './compose/engine.ts';
 import { buildNodeStandIn } from './compose/node-image.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 function commandOn(platform: string, entry = ['bin/bootstrap.mjs', 'clients/cli/main.ts']): string[] {
   const pretend = `--import=data:text/javascript,Object.defineProperty(process,'platform',{value:'${platform}'})`;

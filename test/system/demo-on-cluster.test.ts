@@ -24,7 +24,7 @@ import { bringSandboxUp } from '../../sandbox/up.ts';
 import { zonewright } from '../cli/cli.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { CLUSTER_TOOLS, TemporalCluster } from './temporal-cluster.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const MAIN = join(import.meta.dirname, '../../clients/cli/main.ts');
 /** A separate home has no baked image, so the bake really runs. */

@@ -11,7 +11,7 @@ import { resetSandbox } from '../../sandbox/reset.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
 import { zonewright } from '../cli/cli.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-light-'));
 const home = join(folder, 'sandbox');

@@ -19,7 +19,7 @@ import { startVm, type VirtualMachine } from './kernel/vm.ts';
 import { GIB, createDisk, type Disk } from './kernel/disk.ts';
 import { NODE, observeNode, type ZoneNode } from './kernel/node.ts';
 import * as around from './kernel/simulated-vpc.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const MINUTE = 60_000;
 /** Long enough for a busy host without KVM. */

@@ -14,7 +14,7 @@ import { createTestUser } from '../cli/cli.ts';
 import { runWithEnv, type InProcessResult } from '../cli/in-process.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { CLUSTER_TOOLS, TemporalCluster } from './temporal-cluster.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const NAMESPACE = 'prod';
 

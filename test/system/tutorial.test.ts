@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { resetSandbox } from '../../sandbox/reset.ts';
 import { installCommands, readGuide, type GuideCommand } from './guide.ts';
-import { until } from './until.ts';
+import { until } from '../waiting.ts';
 
 const SANDBOX_HOME = '/var/lib/zonewright/tutorial';
 

@@ -17,7 +17,6 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { locateTool, obtainTool } from '../../toolchain/engine.ts';
 import { fetchJars, parseJarList, readJarList } from '../../toolchain/maven.ts';
 import { runCommand } from '../../toolchain/run.ts';
@@ -25,6 +24,7 @@ import { condaPackage } from '../../toolchain/conda.ts';
 import { thisPlatform } from '../../toolchain/platform.ts';
 import { type ToolPackage, type ToolProgress, PROGRESS_READY, type Tool } from '../../toolchain/tool.ts';
 import { toyFrom, toyScript, toyTool } from './toy.ts';
+import { untilValue } from '../waiting.ts';
 
 const OTHER = { os: 'linux', arch: process.arch === 'x64' ? 'arm64' : 'amd64' };
 const OTHER_VARIABLE = `ZONEWRIGHT_TOY_LINUX_${OTHER.arch.toUpperCase()}`;
@@ -193,7 +193,7 @@ describe('the cache', () => {
   test('recovers from the partial build and the lock of a killed run', async () => {
     const killed = start(60_000);
     const closed = once(killed, 'close');
-    while (buildCount() === 0) await sleep(20);
+    await untilValue(() => buildCount() !== 0, Boolean, 120, 20);
     assert.ok(killed.kill('SIGKILL'));
     await closed;
     assert.ok(cacheEntries().some((entry) => entry.endsWith('.partial')));

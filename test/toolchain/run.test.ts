@@ -6,9 +6,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { identityOf, isAlive } from '../../toolchain/process-identity.ts';
 import { runCommand } from '../../toolchain/run.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-run-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -17,7 +17,7 @@ after(() => rmSync(folder, { recursive: true }));
 const WITH_CHILD = 'sleep 600 & echo $! > "$0.new"; mv "$0.new" "$0"; wait';
 
 async function grandchild(file: string) {
-  while (!existsSync(file)) await sleep(10);
+  await untilValue(() => existsSync(file), Boolean, 120, 10);
   const identity = identityOf(Number(readFileSync(file, 'utf8')));
   assert.ok(identity && isAlive(identity));
   return identity;
@@ -38,22 +38,22 @@ test('a command that signals its process group does not end its parent', async (
   assert.match(output, /was ended by SIGHUP/);
 });
 
-test('an abort ends the command and its children', { timeout: 60_000 }, async () => {
+test('an abort ends the command and its children', { timeout: deadlineMs(60) }, async () => {
   const file = join(folder, 'aborted');
   const controller = new AbortController();
   const running = runCommand('sh', ['-c', WITH_CHILD, file], { signal: controller.signal });
   const child = await grandchild(file);
   controller.abort();
   await assert.rejects(running, { name: 'AbortError' });
-  while (isAlive(child)) await sleep(10);
+  await untilValue(() => !isAlive(child), Boolean, 120, 10);
 });
 
-test('a command ends when its parent is killed', { timeout: 60_000 }, async () => {
+test('a command ends when its parent is killed', { timeout: deadlineMs(60) }, async () => {
   const file = join(folder, 'orphaned');
   const parent = parentOf(WITH_CHILD, file);
   const child = await grandchild(file);
   parent.kill('SIGKILL');
-  while (isAlive(child)) await sleep(10);
+  await untilValue(() => !isAlive(child), Boolean, 120, 10);
 });
 
 test('an uninterruptible command finishes after an abort', async () => {

@@ -21,9 +21,9 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { eventually } from '../agents/router-fixture.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
+import { until } from '../waiting.ts';
 
 export const ZONES = Array.from({ length: 16 }, (_, n) => `zone${10 + n}`);
 const BORDERS_PER_ZONE = 2;
@@ -90,13 +90,13 @@ export async function startBalancedZoneProxy(): Promise<BalancedZoneProxy> {
     errors,
     async waitForPolls() {
       const polls = borders.length * POLLS_PER_BORDER;
-      await eventually(async () => (await callsInFlight(home)) === polls, 'all polls reach Temporal', 30_000);
+      await until('all polls reach Temporal', 30, async () => (await callsInFlight(home)) === polls, 20);
       return polls;
     },
     async runActivity(zone) {
       const workflowId = await scheduleActivity(env, zone);
       // Less than the minute after which an empty poll frees its stream.
-      await eventually(async () => completed.has(workflowId), `${zone} reports its result`, 30_000);
+      await until(`${zone} reports its result`, 30, async () => completed.has(workflowId), 20);
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
@@ -159,7 +159,7 @@ backend temporal
   writeFileSync(join(home, 'haproxy.cfg'), config);
   const program = await obtainToolByName('haproxy');
   stack.adopt(spawn(program, ['-f', join(home, 'haproxy.cfg')], { stdio: 'inherit' }), kill);
-  await eventually(() => callsInFlight(home), 'HAProxy starts');
+  await until('HAProxy starts', 10, () => callsInFlight(home), 20);
   return address;
 }
 
@@ -195,7 +195,7 @@ async function startProxy(
     assert.equal(proxy.exitCode, null, log);
     return log.includes('ready: port');
   };
-  await eventually(isReady, 'the zone proxy starts', 60_000);
+  await until('the zone proxy starts', 60, isReady, 20);
   return address;
 }
 

@@ -27,8 +27,9 @@ import { runWithEnv } from '../cli/in-process.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { eventually, realServer } from '../workflows/toy-runtime.ts';
+import { realServer } from '../workflows/toy-runtime.ts';
 import { startWorker, type RunningWorker } from './worker.ts';
+import { untilValue } from '../waiting.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-inputs-'));
@@ -103,7 +104,7 @@ const cli = (...args: string[]) => runWithEnv(env, ...args);
 
 /** Waits for a status, and fails at once if the operation ends first. */
 const explained = (id: string, holds: (status: Explanation) => boolean): Promise<Explanation> =>
-  eventually(async () => {
+  untilValue(async () => {
     const status = await handle(id).query<Explanation>('explain');
     if (status.state === 'failed') assert.fail((await failureOf(id)).message);
     return status;
@@ -125,7 +126,7 @@ async function reject(id: string): Promise<void> {
 
 /** Waits until the operation's own steps have begun and need the zone's border. */
 const reachesBorder = (id: string) =>
-  eventually(
+  untilValue(
     async () => JSON.stringify(await handle(id).fetchHistory()),
     (history) => history.includes(zoneQueue(zone)),
   );
@@ -136,7 +137,7 @@ test('queries, signals and "op list" work before the input is completed, and a p
   assert.deepEqual([waiting.actor, waiting.zone, waiting.verified ?? false], ['anonymous', zone, false]);
   assert.match(waiting.headline, /to check the input/);
   await signal(id, 'pause');
-  await eventually(
+  await untilValue(
     () => cli('op', 'list', '--zone', zone),
     ({ stdout }) => stdout.includes(id) && stdout.includes('paused'),
   );
@@ -190,7 +191,7 @@ test("a roll shows the CLI's plan, excludes a second roll, and runs once it is a
   for (const line of plan.split('\n')) assert.ok(metadata.currentDetails.includes(line), line);
   assert.match((await cli('op', 'explain', id)).stdout, /example\.com\/web:2/);
 
-  await eventually(
+  await untilValue(
     () => cli(...command, '--queue'),
     (queued) => queued.stdout.includes(`once ${id} has ended`),
   );
@@ -267,7 +268,7 @@ test("an inline zone file is checked with the worker's IAM role, and the approve
   // The quota check is skipped if the role may not make it.
   assert.match(plan ?? '', /VPCs \d+ of \d+/);
   await signal(id, 'approve');
-  await eventually(storedKeys, (keys) => keys.includes(manifestKey('zone04')));
+  await untilValue(storedKeys, (keys) => keys.includes(manifestKey('zone04')));
   await handle(id).terminate();
 });
 

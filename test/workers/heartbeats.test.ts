@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { zonewright } from '../cli/cli.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { openEnvironment } from './environment.ts';
 import { startWorker } from './worker.ts';
+import { untilValue } from '../waiting.ts';
 
 const SILENT_MS = 100_000;
 /** This plus the pause exceeds the heartbeat timeout, so a worker that delays heartbeats this long times out. */
@@ -26,7 +26,7 @@ test('a 20 s pause causes no retry, and heartbeats are less than 4 s apart', asy
   assert.equal(code, 0, stderr);
   const handle = toys.client.workflow.getHandle(stdout.trim());
   const pendingActivity = async () => (await handle.describe()).raw.pendingActivities?.[0];
-  await eventually(pendingActivity, (one) => Boolean(one?.lastHeartbeatTime));
+  await untilValue(pendingActivity, (one) => Boolean(one?.lastHeartbeatTime));
 
   const beats = new Set<number>();
   for (const end = Date.now() + BEFORE_MS; Date.now() < end; await sleep(200))

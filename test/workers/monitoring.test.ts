@@ -12,11 +12,11 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { zonewright } from '../cli/cli.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
 import { startPrometheus } from './prometheus.ts';
 import { Scrape } from './scrape.ts';
 import { openEnvironment, type Environment } from './environment.ts';
 import { startWorker } from './worker.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 const BUCKET = 'workers-store';
 const DASHBOARD = join(import.meta.dirname, '../../examples/monitoring/dashboard.json');
@@ -61,7 +61,7 @@ suite('a worker', () => {
     // A workflow task that fails repeatedly is what the alert "OperationBroken" detects.
     const broken = { workflowId: 'broken', taskQueue: TASK_QUEUES.workflows };
     const handle = await toys.client.workflow.start('NoSuchOperation', broken);
-    await eventually(
+    await untilValue(
       () => Scrape.of(address),
       (scrape) =>
         (scrape.value('temporal_workflow_task_execution_failed', { workflow_type: 'NoSuchOperation' }) ?? 0) >
@@ -94,7 +94,7 @@ suite('a worker', () => {
     assert.match(String(failed[0]?.['error']), /ServiceUnavailable/);
   });
 
-  test('provides data for every panel of the example dashboard', { timeout: 180_000 }, async (t) => {
+  test('provides data for every panel of the example dashboard', { timeout: deadlineMs(180) }, async (t) => {
     const Body = JSON.stringify(activeZone({}));
     await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key: manifestKey('zone03'), Body }));
     await toys.startWorker();
@@ -102,7 +102,7 @@ suite('a worker', () => {
     const waiting = await toys.start({ wait: { giveUpMs: 600_000, progressMs: 600_000 } }, (toy) =>
       toy.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 1_000 }),
     );
-    await eventually(
+    await untilValue(
       () => listOperations(toys.client, { limit: 10 }),
       (found) => found.filter(({ said }) => said?.question ?? said?.waits.length).length === 2,
     );
@@ -141,7 +141,7 @@ suite('a worker', () => {
       return (await Promise.all(checks)).flat();
     };
     assert.ok(panels.length > 10);
-    await eventually(empty, (titles) => titles.length === 0, 120_000);
+    await untilValue(empty, (titles) => titles.length === 0, 120);
   });
 
   test('exits if its metrics address is in use, and names the address', async () => {

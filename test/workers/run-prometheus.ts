@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { eventually } from '../workflows/toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 export interface RunningPrometheus {
   /** `http://127.0.0.1:40123` */
@@ -40,6 +40,6 @@ export async function runPrometheus(folder: string): Promise<RunningPrometheus> 
       ({ ok }) => ok,
       () => false,
     );
-  await eventually(isReady, Boolean, 60_000);
+  await untilValue(isReady, Boolean, 60);
   return { url, stop, fetchApi: async (path) => (await fetch(`${url}/api/v1/${path}`)).json() as never };
 }

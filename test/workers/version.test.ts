@@ -25,8 +25,9 @@ import {
   workflowBundleVersion,
 } from '../../workers/version.ts';
 import { createTestUser, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
-import { eventually, silenceSdkLogs } from '../workflows/toy-runtime.ts';
+import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
+import { untilValue } from '../waiting.ts';
 
 const QUEUE = TASK_QUEUES.workflows;
 
@@ -110,7 +111,7 @@ suite('releases side by side', () => {
     const workflowId = `${type}-${crypto.randomUUID()}`;
     const handle = await env.client.workflow.start(type, { ...options, workflowId, taskQueue: QUEUE });
     // A workflow is pinned to a version once its first task has completed.
-    await eventually(
+    await untilValue(
       async () => (await handle.fetchHistory()).events ?? [],
       (events) => events.some(({ workflowTaskCompletedEventAttributes: done }) => done),
     );
@@ -157,7 +158,7 @@ suite('releases side by side', () => {
     const [operation, keeper] = [await begin('ToyOperation'), await begin('ToyKeeper')];
     next = await release('new');
     // Right after a change, the server sometimes reports that the deployment does not exist.
-    const both = await eventually(
+    const both = await untilValue(
       () => states(t),
       (seen) => next.version in seen,
     );
@@ -175,7 +176,7 @@ suite('releases side by side', () => {
   });
 
   test('a release without open operations is drained, and its workers can be stopped', async (t) => {
-    await eventually(
+    await untilValue(
       () => states(t),
       (seen) => seen[old.version] === 'drained',
     );
@@ -189,7 +190,7 @@ suite('releases side by side', () => {
     finished = await begin('ToyOperation', AS_OPERATION);
     await endOf(finished);
     const lasting = [await begin('ZoneKeeper'), await begin('ZoneWatch')];
-    await eventually(
+    await untilValue(
       () => env.client.workflow.count("WorkflowType IN ('ZoneKeeper', 'ZoneWatch')"),
       ({ count }) => count === 2,
     );
@@ -211,7 +212,7 @@ suite('releases side by side', () => {
 
   test('op list, op explain, doctor and the metric name a version that has open operations and no worker', async (t) => {
     await next.stop();
-    await eventually(polled, (seen) => seen[next.version] === 0 && seen[old.version] === 1);
+    await untilValue(polled, (seen) => seen[next.version] === 0 && seen[old.version] === 1);
     const advice = `its open operations cannot continue; start a Temporal worker of version ${next.version} until it has drained`;
     const listed = await cli(t, 'op', 'list');
     assert.ok(listed.stdout.includes(stranded.workflowId), listed.stdout);
@@ -242,7 +243,7 @@ suite('releases side by side', () => {
     const ended = await begin('ToyOperation');
     await endOf(ended);
     await old.stop();
-    await eventually(
+    await untilValue(
       async () => canOperationBeQueried(env.client, await ended.describe()),
       (can) => !can,
     );
@@ -255,7 +256,7 @@ suite('releases side by side', () => {
       { type: 'CheckDrift', id: 'drift-zone07', hash: '', plan: '', input },
       { actor: 'ops' },
     );
-    const { stderr } = await eventually(
+    const { stderr } = await untilValue(
       () => cli(t, 'op', 'list', '--zone', 'zone07'),
       ({ stdout }) => stdout.includes('drift-zone07'),
     );
@@ -263,7 +264,7 @@ suite('releases side by side', () => {
       stderr,
       new RegExp(`no Temporal worker runs version ${old.version}, so new operations cannot start`),
     );
-    await eventually(
+    await untilValue(
       () => cli(t, 'op', 'explain', 'drift-zone07'),
       (explained) => explained.stderr.includes(`(version ${old.version})`),
     );
@@ -272,11 +273,11 @@ suite('releases side by side', () => {
   test('the oldest drained versions are deleted, but never the current version', async (t) => {
     await next.stop();
     assert.deepEqual(await deleteOldWorkerVersions(env.client), []);
-    await eventually(
+    await untilValue(
       () => deleteOldWorkerVersions(env.client, 0),
       (deleted) => deleted.includes(next.version),
     );
-    await eventually(
+    await untilValue(
       () => states(t),
       (seen) => Object.keys(seen).join() === old.version,
     );

@@ -26,7 +26,7 @@ import { TaskTokenSecrets } from '../../workers/zone-proxy/identity.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
-import { until } from '../system/until.ts';
+import { until, deadlineMs } from '../waiting.ts';
 import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { issueProxyCertificate } from './zone-proxy-certificate.ts';
 import { openZoneProxy } from '../../workers/zone-proxy/server.ts';
@@ -48,7 +48,7 @@ function certificateOf(authority: KeyPair, zone: string, role: MachineRole, id: 
   return signCsr({ csrPem, profile, authority, notBefore: new Date(), serial: newSerial() });
 }
 
-suite('the zone proxy', { timeout: 120_000 }, () => {
+suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
   let env: TestWorkflowEnvironment;
   let store: TestStore;
   let proxy: ChildProcess;

@@ -21,8 +21,8 @@ import {
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { serveScrapeTargets } from '../../workers/zone-targets.ts';
 import { startControlPlane } from '../activities/control-plane.ts';
-import { eventually } from '../agents/router-fixture.ts';
 import { runPrometheus } from './run-prometheus.ts';
+import { until, deadlineMs } from '../waiting.ts';
 
 const PROMETHEUS = join(import.meta.dirname, '../../examples/images/zone/files/monitoring/prometheus.yml');
 const endpoints = [
@@ -32,7 +32,7 @@ const endpoints = [
 
 test(
   'Prometheus discovers the monitoring endpoints that services.yml declares',
-  { timeout: 240_000 },
+  { timeout: deadlineMs(240) },
   async (t) => {
     const plane = await startControlPlane();
     t.after(() => plane.stop());
@@ -42,11 +42,12 @@ test(
       quiet: { containers: [container] },
     };
     const specs = parse(servicesSchema, file, 'test');
-    const api = connectKubernetes(plane.access.kubernetes, AbortSignal.timeout(200_000));
-    await eventually(
-      () => api.core.readNamespace({ name: SERVICES_NAMESPACE }).catch(() => undefined),
+    const api = connectKubernetes(plane.access.kubernetes, AbortSignal.timeout(deadlineMs(200)));
+    await until(
       'the API server is ready',
-      120_000,
+      120,
+      () => api.core.readNamespace({ name: SERVICES_NAMESPACE }).catch(() => undefined),
+      20,
     );
     const etcd = await connectToRespondingEtcdVoters(plane.access.discovery);
     for (const [service, spec] of Object.entries(specs)) {
@@ -83,7 +84,7 @@ test(
       };
     }
     const found = async () => (await prometheus.fetchApi<Found>('targets')).data.activeTargets;
-    await eventually(async () => (await found()).length > 0, 'targets are found', 60_000);
+    await until('targets are found', 60, async () => (await found()).length > 0, 20);
     assert.deepEqual(
       (await found())
         .map(({ scrapeUrl, labels }) => `${labels.job} of ${labels.service}: ${scrapeUrl}`)

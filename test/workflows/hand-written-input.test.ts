@@ -11,7 +11,8 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { eventually, realServer } from './toy-runtime.ts';
+import { realServer } from './toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 const common = { actor: 'anonymous', environment: 'prod' };
 const recipe = {
@@ -84,7 +85,7 @@ function start(workflowId: string): Promise<WorkflowHandle> {
 
 /** Waits until the operation shows this plan, and answers its question. Returns the activities that ran before. */
 async function answer(handle: WorkflowHandle, shown: string, choice: string): Promise<string[]> {
-  const { question } = await eventually(
+  const { question } = await untilValue(
     () => handle.query<Explanation>('explain'),
     (status) => status.plan === shown,
   );

@@ -34,6 +34,7 @@ import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
+import { untilValue } from '../waiting.ts';
 
 /** How long a zone stays locked after its holder is lost. */
 export const QUIET_MS = 3_000;
@@ -190,7 +191,12 @@ export class LockHarness {
   /** Waits until the zone is unlocked. */
   async waitUntilUnlocked(zone: string): Promise<void> {
     const readFence = createFencingTokenReader(this.#cloud.clients.s3, this.#bucket);
-    while ((await readFence(zone, new AbortController().signal))?.operation !== '') await sleep(50);
+    await untilValue(
+      async () => (await readFence(zone, new AbortController().signal))?.operation === '',
+      Boolean,
+      120,
+      50,
+    );
   }
 
   /** Starts a zone's lock manager before any request, and returns its first run. */

@@ -13,6 +13,7 @@ import {
 import { firstRunIdOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { LockHarness, QUIET_MS } from './lock-harness.ts';
 import { waitForQuestion } from './toy-runtime.ts';
+import { untilValue, deadlineMs } from '../waiting.ts';
 
 suite('the zone lock manager', () => {
   let stage: LockHarness;
@@ -40,7 +41,7 @@ suite('the zone lock manager', () => {
 
   test(
     'aborts an operation that waits for an answer, for urgent work only',
-    { timeout: 60_000 },
+    { timeout: deadlineMs(60) },
     async () => {
       const blocked = await beginBlocked('continue');
       const routine = await stage.begin('continue', 'routine');
@@ -52,30 +53,43 @@ suite('the zone lock manager', () => {
     },
   );
 
-  test('does not undo for urgent work what an operation keeps by default', { timeout: 60_000 }, async () => {
-    const blocked = await beginBlocked('keep');
-    await runUrgently('keep', 'RestoreObjects');
-    assert.equal(await blocked.result(), 'keep');
-  });
+  test(
+    'does not undo for urgent work what an operation keeps by default',
+    { timeout: deadlineMs(60) },
+    async () => {
+      const blocked = await beginBlocked('keep');
+      await runUrgently('keep', 'RestoreObjects');
+      assert.equal(await blocked.result(), 'keep');
+    },
+  );
 
-  test('fences off an operation that cannot make way for a restore', { timeout: 60_000 }, async () => {
-    const stuck = await stage.begin('stuck', 'holder', undefined, 'ToyStuck');
-    await stage.waitUntilHolding(stuck);
-    await runUrgently('stuck', 'EtcdRestore');
-    stage.release(stuck);
-    assert.match(await failureOf(stuck), /has lost its lock on zone "stuck"/);
-    assert.match((await stage.records()).join(), /stuck-holder/);
-  });
+  test(
+    'fences off an operation that cannot make way for a restore',
+    { timeout: deadlineMs(60) },
+    async () => {
+      const stuck = await stage.begin('stuck', 'holder', undefined, 'ToyStuck');
+      await stage.waitUntilHolding(stuck);
+      await runUrgently('stuck', 'EtcdRestore');
+      stage.release(stuck);
+      assert.match(await failureOf(stuck), /has lost its lock on zone "stuck"/);
+      assert.match((await stage.records()).join(), /stuck-holder/);
+    },
+  );
 
   async function beginYielding(zone) {
     const handle = await stage.begin(zone, 'update', undefined, 'ToyYielder');
-    while ((await handle.query('explain')).headline !== 'waits for its window') await sleep(50);
+    await untilValue(
+      async () => (await handle.query('explain')).headline === 'waits for its window',
+      Boolean,
+      120,
+      50,
+    );
     return handle;
   }
 
   test(
     'lets a restore run while an operation waits for its window, and then grants a new lease',
-    { timeout: 60_000 },
+    { timeout: deadlineMs(60) },
     async () => {
       const waiting = await beginYielding('window');
       const restore = await stage.begin('window', 'restore', undefined, 'EtcdRestore');
@@ -89,7 +103,7 @@ suite('the zone lock manager', () => {
 
   test(
     'leaves the lock with its holder if an operation is aborted before its window',
-    { timeout: 60_000 },
+    { timeout: deadlineMs(60) },
     async () => {
       const waiting = await beginYielding('shut');
       const other = await stage.begin('shut', 'other');
@@ -128,7 +142,7 @@ suite('the zone lock manager', () => {
     const asking = await stage.begin('thought', 'asks', undefined, 'ToyAsker');
     const question = () =>
       asking.query<Explanation>('explain').then((explanation) => explanation.question?.id);
-    while ((await question()) === undefined) await sleep(50);
+    await untilValue(async () => (await question()) !== undefined, Boolean, 120, 50);
     const other = await stage.begin('thought', 'other');
     stage.release(other);
     assert.equal(await other.result(), 1);

@@ -5,7 +5,6 @@ import { MockActivityEnvironment, type TestWorkflowEnvironment } from '@temporal
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import { lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
 import {
@@ -24,6 +23,7 @@ import {
   workflowBundleVersion,
 } from '../../workers/version.ts';
 import { realServer } from './toy-runtime.ts';
+import { until } from '../waiting.ts';
 
 let env: TestWorkflowEnvironment;
 let workers: Worker[];
@@ -87,11 +87,6 @@ const standing = (keeper: WorkflowHandle, request: LockRequest) =>
     request,
   );
 
-async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + 40_000; !(await isDone()); await sleep(50))
-    assert.ok(Date.now() < deadline, `timed out waiting until ${what}`);
-}
-
 /** Starts a lock manager with a queue, as continue-as-new does, and waits for its first decision. */
 async function startWithQueue(zone: string, length: number, maxEvents = 400): Promise<WorkflowHandle> {
   const queue = Array.from({ length }, (_, at) => requestOf(zone, at));
@@ -100,10 +95,15 @@ async function startWithQueue(zone: string, length: number, maxEvents = 400): Pr
     workflowId: lockManagerWorkflowId(zone),
     args: [{ zone, maxEvents }, ...chunksOf(queue, 50)],
   });
-  await until('the lock manager has decided', async () => {
-    const { inLine, by } = await standing(keeper, requestOf(zone, 0));
-    return !inLine || by !== undefined;
-  });
+  await until(
+    'the lock manager has decided',
+    40,
+    async () => {
+      const { inLine, by } = await standing(keeper, requestOf(zone, 0));
+      return !inLine || by !== undefined;
+    },
+    50,
+  );
   return keeper;
 }
 
@@ -122,7 +122,7 @@ test('a request behind the front costs one signal and no activity, and is refuse
   const keeper = await startWithQueue('behind', 100);
   const [waiting, hurried] = [requestOf('behind', 100), { ...requestOf('behind', 101), wait: false }];
   for (const request of [waiting, hurried]) await ask(keeper, request);
-  await until('the request is refused', async () => !(await standing(keeper, hurried)).inLine);
+  await until('the request is refused', 40, async () => !(await standing(keeper, hurried)).inLine, 50);
   assert.match((await signalsTo(keeper, waiting)).join('\n'), /^.*"in line".*"ahead":100.*$/);
   assert.match((await signalsTo(keeper, hurried)).join('\n'), /^.*"refused".*$/);
   assert.ok(decisionsIn('behind').length <= 2, 'only the start and the refusal may cause a decision');
@@ -131,7 +131,9 @@ test('a request behind the front costs one signal and no activity, and is refuse
     await ask(keeper, requestOf('behind', at));
     await until(
       'it is queued',
+      40,
       async () => (await standing(keeper, requestOf('behind', at))).by !== undefined,
+      50,
     );
     if (at > 102) assert.equal(decisionsIn('behind').length, before);
   }
@@ -142,18 +144,28 @@ test('continue-as-new and Current Details take as many bytes with 2,000 requests
     const keeper = await startWithQueue(zone, length, 20);
     const { runId } = await keeper.describe();
     let at = 5_000;
-    await until('it has continued as new', async () => {
-      await ask(keeper, requestOf(zone, at++));
-      return (await keeper.describe()).runId !== runId;
-    });
+    await until(
+      'it has continued as new',
+      40,
+      async () => {
+        await ask(keeper, requestOf(zone, at++));
+        return (await keeper.describe()).runId !== runId;
+      },
+      50,
+    );
     const [started] = (await keeper.fetchHistory()).events ?? [];
     const payloads = started?.workflowExecutionStartedEventAttributes?.input?.payloads ?? [];
     let details = '';
-    await until('it shows its details', async () => {
-      details = (await keeper.query<{ currentDetails: string }>('__temporal_workflow_metadata'))
-        .currentDetails;
-      return Boolean(details);
-    });
+    await until(
+      'it shows its details',
+      40,
+      async () => {
+        details = (await keeper.query<{ currentDetails: string }>('__temporal_workflow_metadata'))
+          .currentDetails;
+        return Boolean(details);
+      },
+      50,
+    );
     assert.match(details, /- queued: at least 480 more$/);
     return {
       carried: payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0),
@@ -202,7 +214,9 @@ test('the queue moves on when all operations at its front were terminated', asyn
   const keeper = await startWithQueue('terminated', 120);
   await until(
     'the last request is considered',
+    40,
     async () => !(await standing(keeper, requestOf('terminated', 119))).inLine,
+    50,
   );
   assert.deepEqual(
     decisionsIn('terminated').map(({ requests }) => requests.length),

@@ -5,7 +5,6 @@ import {
   waitForQuestion,
   scheduledSteps,
   control,
-  eventually,
   explain,
   waitForExplanation,
   failureOf,
@@ -16,6 +15,7 @@ import {
   type Run,
 } from './toy-runtime.ts';
 import { toyPlan } from './toys.ts';
+import { untilValue } from '../waiting.ts';
 
 const HOUR = 3_600_000;
 let frame: ToyRuntime;
@@ -78,7 +78,7 @@ describe('controls', { concurrency: 6 }, () => {
         (cloud) => cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: HOUR }),
       );
       await waitForExplanation(run, (seen) => seen.waits.length > 0);
-      await eventually(
+      await untilValue(
         () => run.cloud.count('toy.settled'),
         (count) => count === 1,
       );

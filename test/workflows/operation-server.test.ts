@@ -8,13 +8,13 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import {
   waitForQuestion,
   control,
-  eventually,
   explain,
   failureOf,
   ToyRuntime,
   untilStep,
   type Run,
 } from './toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 const TASK_FAILED = 9;
 let frame: ToyRuntime;
@@ -31,7 +31,7 @@ async function listed(state: string): Promise<string[]> {
   return found;
 }
 const listedAs = (run: Run, state: string) =>
-  eventually(
+  untilValue(
     () => listed(state),
     (ids) => ids.includes(run.workflowId),
   );
@@ -102,7 +102,7 @@ test('the explanation is readable without a worker, and only one of two concurre
 
 /** The message of the first failed workflow task. */
 async function taskFailure({ handle }: Run): Promise<string> {
-  const events = await eventually(
+  const events = await untilValue(
     async () => (await handle.fetchHistory()).events ?? [],
     (seen) => seen.some(({ eventType }) => eventType === TASK_FAILED),
   );
@@ -115,7 +115,7 @@ test('a deadline that interrupts an attempt reports the failure of the previous 
   const run = await frame.start('ToyZone', input, (cloud) =>
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 100 }),
   );
-  await eventually(
+  await untilValue(
     async () => run.cloud.events,
     (events) => events.includes('ended toy.settled'),
   );

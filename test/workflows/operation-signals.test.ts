@@ -10,7 +10,6 @@ import { startQueryWorkflow } from '../../planning/zones/inspect.ts';
 import { QUERY_GUARD_INTERCEPTOR_PATH, SIGNAL_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 import { toyBundle } from './toy-bundle.ts';
 import {
-  eventually,
   explain,
   failureOf,
   refusal,
@@ -19,6 +18,7 @@ import {
   waitForQuestion,
   type Run,
 } from './toy-runtime.ts';
+import { untilValue } from '../waiting.ts';
 
 const ENTRY = 'test/workflows/toys-signals.ts';
 const GUARDS = [SIGNAL_GUARD_INTERCEPTOR_PATH];
@@ -34,7 +34,7 @@ async function currentDetails({ handle }: Pick<Run, 'handle'>): Promise<string> 
   return (await handle.query<{ currentDetails: string }>('__temporal_workflow_metadata')).currentDetails;
 }
 const waitForDetails = (run: Run, wanted: RegExp): Promise<string> =>
-  eventually(
+  untilValue(
     () => currentDetails(run),
     (text) => wanted.test(text),
   );
@@ -186,7 +186,7 @@ suite('signals', { concurrency: true }, () => {
     const { client } = toys.env;
     await startQueryWorkflow(client, 'LookAtZone', { zone: 'zone03' }, 60_000);
     const count = async (query: string) => (await client.workflow.count(query)).count;
-    await eventually(() => count("TemporalNamespaceDivision = 'zonewright-query'"), Boolean);
+    await untilValue(() => count("TemporalNamespaceDivision = 'zonewright-query'"), Boolean);
     assert.equal(await count("WorkflowType = 'LookAtZone'"), 0);
   });
 });
@@ -211,7 +211,7 @@ suite('signals that wait for a Temporal worker', () => {
       await run.handle.signal('retry');
       const hasTimerFired = async () =>
         (await run.handle.fetchHistory()).events?.some((event) => event.timerFiredEventAttributes);
-      await eventually(hasTimerFired, Boolean);
+      await untilValue(hasTimerFired, Boolean);
     });
     await waitForDetails(run, /meant for an earlier question[^]*- `retry`: try again/);
     assert.deepEqual(await answers(run), ['failure-1 retry']);

@@ -9,9 +9,10 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { eventually, silenceSdkLogs } from './toy-runtime.ts';
+import { silenceSdkLogs } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { endSignal, stopSignal, tellSignal, toldQuery, type ToyListener } from './toys-listener.ts';
+import { untilValue } from '../waiting.ts';
 
 const TASK_TIMED_OUT = 8;
 const TASK_FAILED = 9;
@@ -63,7 +64,7 @@ async function kill(worker: ChildProcess): Promise<void> {
 /** Waits until the worker polls the queue. */
 async function polls(queue: string, { pid }: ChildProcess): Promise<void> {
   const ask = { namespace: 'default', taskQueue: { name: queue }, taskQueueType: 1 };
-  await eventually(
+  await untilValue(
     () => env.client.workflowService.describeTaskQueue(ask),
     ({ pollers }) => pollers?.some(({ identity }) => identity?.startsWith(`${pid}@`)) === true,
   );
@@ -90,7 +91,7 @@ async function queryBetweenTasks(
     taskQueue: queue,
     workflowId: queue,
   });
-  await eventually(() => releases.has(queue), Boolean);
+  await untilValue(() => releases.has(queue), Boolean);
   const answering = hasItCached ? first : await startWorker(queue, codePath);
   await polls(queue, answering);
   answering.kill('SIGSTOP');
@@ -99,14 +100,14 @@ async function queryBetweenTasks(
   await new Promise((resolve) => setTimeout(resolve, 1_000)); // the query is on its way before the activity ends
   releases.get(queue)?.();
   // The query, which is older, has left the sticky queue before the task does.
-  await eventually(
+  await untilValue(
     () => eventsOf(handle),
     (events) => events.some(({ eventType }) => eventType === TASK_TIMED_OUT),
   );
   await handle.signal(tellSignal);
   answering.kill('SIGCONT');
   assert.equal(await answer, false);
-  await eventually(
+  await untilValue(
     () => activitiesOf(handle),
     ({ length }) => length === 2,
   );
@@ -156,7 +157,7 @@ test('ordinary queries to a worker with cached state fail no workflow task', asy
   ] as const) {
     const handle = await env.client.workflow.start('ToyListener', { taskQueue: 'asked', workflowId });
     const ask = async () => assert.equal(await handle.query(toldQuery), false);
-    await eventually(() => releases.has(workflowId), Boolean);
+    await untilValue(() => releases.has(workflowId), Boolean);
     await ask();
     await end(handle);
     for (let asked = 0; asked < 5; asked++) await ask();

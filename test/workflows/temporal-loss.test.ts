@@ -9,6 +9,7 @@ import { after, before, suite, test } from 'node:test';
 import { staleOperationDetector } from '../../activities/lock/temporal-namespace.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import { LockHarness, openStore, type Store } from './lock-harness.ts';
+import { deadlineMs } from '../waiting.ts';
 
 suite('a zone whose Temporal server is lost or restored', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-former-times-'));
@@ -106,7 +107,7 @@ suite('a zone whose Temporal server is lost or restored', () => {
     const found = await former.withEnded(
       lives,
       { holders, closingMs: 3_600_000 },
-      AbortSignal.timeout(60_000),
+      AbortSignal.timeout(deadlineMs(60)),
     );
     assert.deepEqual([...found.values()], ['at work', 'lost', 'at work']);
   });

@@ -23,9 +23,11 @@ import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
+import { untilValue } from '../waiting.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { unlessStalled } from './stalls.ts';
 
 const KEYWORD = 2;
-const TIMEOUT_MS = 60_000;
 
 /** Every workflow bundle that runs on the time-skipping server needs this. */
 export const DEADLINE_INTERCEPTOR = 'test/workflows/deadline-interceptor.ts';
@@ -86,28 +88,13 @@ export async function scheduledSteps({ handle }: Run): Promise<string[]> {
   });
 }
 
-/** Polls until the value satisfies `wanted`, and returns it. */
-export async function eventually<T>(
-  read: () => T | Promise<T>,
-  wanted: (seen: T) => boolean,
-  timeoutMs = TIMEOUT_MS,
-): Promise<T> {
-  const deadline = Date.now() + timeoutMs;
-  for (;;) {
-    const seen = await read();
-    if (wanted(seen)) return seen;
-    if (Date.now() > deadline) assert.fail(`timed out; last value: ${JSON.stringify(seen)}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}
-
 export const waitForExplanation = (
   run: Pick<Run, 'handle'>,
   wanted: (explanation: Explanation) => boolean,
-): Promise<Explanation> => eventually(() => explain(run), wanted);
+): Promise<Explanation> => untilValue(() => explain(run), wanted);
 
 export const untilStep = (run: Run, step: string, state: StepView['state']): Promise<OperationProgress> =>
-  eventually(
+  untilValue(
     () => progress(run),
     ({ steps }) => steps.some((view) => view.step === step && view.state === state),
   );
@@ -224,6 +211,8 @@ export class ToyRuntime {
     const cloud = this.cloudFor(workflowId, prepare);
     const options = { taskQueue: TASK_QUEUES.aws, workflowId, args: [input] };
     const handle = await this.env.client.workflow.start(type, options);
+    const result = handle.result.bind(handle);
+    if (this.env.supportsTimeSkipping) handle.result = () => unlessStalled(handle, result());
     setImmediate(() => cloud.open()); // lets the test register holds first
     return { handle, cloud, workflowId };
   }
@@ -271,8 +260,11 @@ const withoutPings: ConnectionPlugin = {
 export async function skippingServer(): Promise<TestWorkflowEnvironment> {
   silenceSdkLogs();
   const server = { executable: existing(await obtainToolByName('temporal-test-server')) };
-  const env = await startWithRetries(() =>
-    TestWorkflowEnvironment.createTimeSkipping({ server, plugins: [withoutPings, closable] }),
+  const env = await startWithRetries(async () =>
+    TestWorkflowEnvironment.createTimeSkipping({
+      server: { ...server, port: await findFreeLocalPort() },
+      plugins: [withoutPings, closable],
+    }),
   );
   const searchAttributes = Object.fromEntries(
     Object.values(SEARCH_ATTRIBUTES).map((name) => [name, KEYWORD]),
@@ -298,10 +290,13 @@ export async function realServer(
   const kept = database === undefined ? [] : ['--db-filename', database];
   const server = { executable, ...ui, extraArgs: [...attributes, ...kept, ...options] };
   const isNew = database !== undefined && !existsSync(database);
-  return startWithRetries(() => {
+  return startWithRetries(async () => {
     // A start that was interrupted while creating the database leaves files that break the next attempt.
     if (isNew) for (const part of ['', '-wal', '-shm']) rmSync(`${database}${part}`, { force: true });
-    return TestWorkflowEnvironment.createLocal({ server, plugins: [closable] });
+    return TestWorkflowEnvironment.createLocal({
+      server: { ...server, port: await findFreeLocalPort() },
+      plugins: [closable],
+    });
   });
 }
 

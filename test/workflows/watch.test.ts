@@ -20,7 +20,7 @@ import {
   type ZoneWatchStatus,
 } from '../../domain/zone/operations/watch.ts';
 import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
-import { until } from '../system/until.ts';
+import { until } from '../waiting.ts';
 import {
   pinnedDeploymentOptions,
   registerTemporalWorkerVersion,

@@ -7,6 +7,7 @@ import { adminKubeconfig, inside, kubectl, type Machine } from '../system/machin
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { good, json } from '../system/cli.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
+import { until } from '../waiting.ts';
 
 const SERVICE = 'presence-test';
 const REPLICAS = 4;
@@ -64,9 +65,11 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
   after(async () => {
     await etcd('del', `/definitions/${SERVICE}`);
     await kubectl(border, 'delete', 'statefulset', SERVICE, '--ignore-not-found', '--cascade=foreground');
-    await eventually(
-      async () => Object.keys(await hosts()).length === 0,
+    await until(
       'the service is removed from the routers',
+      90,
+      async () => Object.keys(await hosts()).length === 0,
+      200,
     );
   });
 
@@ -133,15 +136,17 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
       '-c',
       `echo ${file.replaceAll('$', '\\$')} | kubectl --kubeconfig ${await adminKubeconfig(border)} apply -f -`,
     );
-    await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
-    await eventually(
-      async () => (await readyPods()).length === REPLICAS,
+    await until('all are routed', 90, async () => String(await numbers()) === String(numbered), 200);
+    await until(
       'all pods pass their readiness gate',
+      90,
+      async () => (await readyPods()).length === REPLICAS,
+      200,
     );
     const registered = Object.keys(await below('/nodes/')).filter((key) => key.includes(`/${SERVICE}/`));
     assert.equal(new Set(registered.map((key) => key.split('/')[0])).size, 2, registered.join());
     // The router loads the state in etcd a moment later.
-    await eventually(async () => String(await answering()) === String(numbered), 'all answer');
+    await until('all answer', 90, async () => String(await answering()) === String(numbered), 200);
   });
 
   test("machines and pods resolve zone names, and public names even without the border's name server", async () => {
@@ -193,11 +198,11 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
     const gone = await inside(border, 'sh', '-c', script('zonewright.dev/withdrawn=test', `! ${key} .`));
     // The router has reported that it loaded the change, so the change must be in effect without further waiting.
     assert.deepEqual(await answering(), [5, 7, 8]);
-    await eventually(async () => !(await readyPods()).includes(pod), 'the pod is not Ready');
+    await until('the pod is not Ready', 90, async () => !(await readyPods()).includes(pod), 200);
     assert.deepEqual(await numbers(), [5, 7, 8]);
     const back = await inside(border, 'sh', '-c', script('zonewright.dev/withdrawn-', `${key} .`));
     assert.deepEqual(await answering(), numbered);
-    await eventually(async () => (await readyPods()).includes(pod), 'the pod is Ready again');
+    await until('the pod is Ready again', 90, async () => (await readyPods()).includes(pod), 200);
     const { errors } = await load.stop();
     assert.deepEqual(errors, {});
     for (const [what, text] of [
@@ -216,10 +221,15 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
     try {
       let state = await json<DiscoveryState>('service', 'routes', ZONE);
       const findProblem = () => state.problems.find((problem) => problem.key === key);
-      await eventually(async () => {
-        state = await json<DiscoveryState>('service', 'routes', ZONE);
-        return findProblem() !== undefined;
-      }, 'the problem is reported');
+      await until(
+        'the problem is reported',
+        90,
+        async () => {
+          state = await json<DiscoveryState>('service', 'routes', ZONE);
+          return findProblem() !== undefined;
+        },
+        200,
+      );
       assert.match(findProblem()?.reason ?? '', /number/);
       assert.deepEqual(Object.keys(state.services[SERVICE]?.hosts ?? {}).map(Number), numbered);
       assert.deepEqual([state.frozen, Object.keys(state.routers)], [[], [border.id]]);
@@ -241,7 +251,7 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
       assert.equal((await systemctl('show', '-p', 'Result', '--value', unit)).trim(), 'success', unit);
       await systemctl('start', unit);
     }
-    await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
+    await until('all are routed', 90, async () => String(await numbers()) === String(numbered), 200);
   });
 
   test('registrations survive killed agents and etcd, and new pods are still registered', async () => {
@@ -257,22 +267,16 @@ suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
     await kill('worker-1', 'zonewright-presence');
     await kill('border-0', 'zonewright-border-agent');
     await kill('director-0', 'etcd-discovery');
-    await eventually(async () => (await numbers().catch(() => [])).length === REPLICAS, 'etcd answers');
+    await until('etcd answers', 90, async () => (await numbers().catch(() => [])).length === REPLICAS, 200);
     await kubectl(border, 'delete', 'pod', `${SERVICE}-7`, '--wait=false');
-    await eventually(
-      async () => ![undefined, former].includes(await registeredUid()),
+    await until(
       'the replacement pod is registered',
+      90,
+      async () => ![undefined, former].includes(await registeredUid()),
+      200,
     );
-    await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
+    await until('all are routed', 90, async () => String(await numbers()) === String(numbered), 200);
     const { errors } = await load.stop();
     assert.deepEqual(errors, {});
   });
 });
-
-async function eventually(condition: () => Promise<boolean>, what: string): Promise<void> {
-  const until = Date.now() + 90_000;
-  while (!(await condition())) {
-    if (Date.now() > until) assert.fail(`not within 90 s: ${what}`);
-    await sleep(200);
-  }
-}

@@ -5,7 +5,7 @@ import { listObjects, readDocument } from '../../../connections/zone-store.ts';
 import { readZoneManifest } from '../../../planning/zones/manifests.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/state/record.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../../system/machines.ts';
-import { until } from '../../system/until.ts';
+import { until } from '../../waiting.ts';
 import { maskRunSpecific, type EndState } from './end-state.ts';
 import { discoveryKeys, ETCDCTL } from './discovery-keys.ts';
 import type { Laboratory } from './laboratory.ts';

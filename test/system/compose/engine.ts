@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { obtainToolByName } from '../../../toolchain/index.ts';
-import { until } from '../until.ts';
+import { until } from '../../waiting.ts';
 
 const COMMAND_TIMEOUT_MS = 420_000;
 

@@ -1,7 +1,7 @@
 /** The users on call. They answer questions, and do what the product tells them to. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { until } from '../until.ts';
+import { until } from '../../waiting.ts';
 import { read, record, runAs, ZONE } from './commands.ts';
 
 const LONGEST_WAIT_MS = 15 * 60_000;

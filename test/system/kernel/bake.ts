@@ -10,7 +10,7 @@ import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { obtainToolByName, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
 import { BUCKET, REGION } from '../../machine/stand-ins.ts';
-import { until } from '../until.ts';
+import { until } from '../../waiting.ts';
 import { startVm } from './vm.ts';
 import type { Disk } from './disk.ts';
 import { BUILDER_INSTANCE, type SimulatedVpc } from './simulated-vpc.ts';

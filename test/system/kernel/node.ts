@@ -13,7 +13,7 @@ import {
 import { inActivity } from '../../activities/run-handler.ts';
 import type { Director } from '../../agents/director-fixture.ts';
 import { nodeFacts, profileIds, signRequests } from '../../agents/machine-fixture.ts';
-import { until } from '../until.ts';
+import { until } from '../../waiting.ts';
 import { DIRECTOR, USER_ID, WORKER, INTERNET_HOST, type SimulatedVpc } from './simulated-vpc.ts';
 
 export const NODE = 'i-0123456789abcdef0.worker.zone.local';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { quantityToScalar } from '@kubernetes/client-node/dist/util.js';
 import { adminKubeconfig, inside, machinesOf, type Machine } from '../../system/machines.ts';
-import { until } from '../../system/until.ts';
+import { until } from '../../waiting.ts';
 import type { OwnZone } from '../own-zone.ts';
 
 /** The keys that the zone file needs, for `OwnZone.create`. */
