@@ -54,6 +54,7 @@ suite('a metric gate', () => {
     await retryActivity(() => evaluate({}));
     const unequal = { type: 'GateFailed', message: 'errors is 0, expected above 0' };
     await assert.rejects(evaluate({ below: undefined, above: 0 }), unequal);
+    await assert.rejects(evaluate({ query: 'vector(2)' }), { message: 'vector(2) is 2, expected below 2' });
     prometheus.errors = 7;
     await prometheus.has('errors > 2');
     await assert.rejects(evaluate({}), { type: 'GateFailed', message: 'errors is 7, expected below 2' });

@@ -34,6 +34,15 @@ const phasesWithOlderBorder = [
 
 decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
   { when: 'every step passes', then: 'done', ...rolled },
+  {
+    when: 'the error guard is given the threshold of the service, and that is high enough',
+    input: { spec: { ...spec, strategy: { error_threshold: 30 } } },
+    answers: {
+      'service.watch': ({ errors }) => (errors.threshold === 30 ? DEFAULT_REPLY : fails('GateFailed')),
+    },
+    then: 'done',
+    ...rolled,
+  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'it was queued with an approval for the same change',

@@ -127,3 +127,13 @@ test('a zone does not displace the backups of an earlier zone with its name', ()
   const rules = { last: 1, hourly: 1, daily: 0, weekly: 0 };
   assert.deepEqual(planRetention(backups, { rules, pins: {} }).remove, ['old-0', 'new-2']);
 });
+
+test('retention keeps an old backup that it cannot read, which may be of a later release', () => {
+  const backups = [
+    { backup: 'unreadable', state: 'unreadable', startedAt: '2020-01-01T00:00:00.000Z' },
+    { backup: 'older', state: 'proven', startedAt: '2021-01-01T00:00:00.000Z' },
+    { backup: 'newest', state: 'proven', startedAt: '2022-01-01T00:00:00.000Z' },
+  ];
+  const rules = { last: 0, hourly: 0, daily: 0, weekly: 0 };
+  assert.deepEqual(planRetention(backups, { rules, pins: {} }).remove, ['older']);
+});
