@@ -145,10 +145,9 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     assert.match(loads[0]?.[0] ?? '', /web v1: \d+, web v2: \d+/);
   });
 
-  test('prints about 100 lines', () => {
-    // Lines that begin with "…" are printed during long waits; their number depends on CPU speed and the cache.
-    const lines = demo.screen.split('\n').filter((line) => !line.startsWith('  … '));
-    assert.ok(lines.length >= 70 && lines.length <= 135, `${lines.length} lines:\n${demo.screen}`);
+  // The number of lines depends on which waits the CLI happens to see.
+  test('prints its progress, and no log records, stack traces or warnings of Node', () => {
+    assert.doesNotMatch(demo.screen, /^\s*\{"|^\s+at .*:\d+:\d+|^\(node:\d+\)/m);
   });
 
   test('the suggested "service logs" prints a line from each instance', async () => {
