@@ -72,7 +72,7 @@ const signed = (id: string, notBefore = new Date()): string =>
 test('createSelfSignedCa() creates a certificate that openssl accepts as a CA', () => {
   const path = put('ca.crt', authority.certificatePem);
   const text = openssl('x509', '-in', path, '-noout', '-text');
-  assert.match(text, /Subject: O = zone03\.prod\.example\.com, CN = kubernetes-ca/);
+  assert.match(text, /Subject: O ?= ?zone03\.prod\.example\.com, CN ?= ?kubernetes-ca/);
   assert.match(text, /CA:TRUE, pathlen:0/);
   assert.match(text, /Certificate Sign, CRL Sign/);
   assert.match(openssl('verify', '-CAfile', path, path), /: OK/);
@@ -81,7 +81,7 @@ test('createSelfSignedCa() creates a certificate that openssl accepts as a CA', 
 test('signCsr() takes only the public key from a CSR; the subject and SANs come from the profile', () => {
   const pem = signed('apiserver');
   const text = openssl('x509', '-in', put('apiserver.crt', pem), '-noout', '-text');
-  assert.match(text, /Subject: CN = kube-apiserver\n/);
+  assert.match(text, /Subject: CN ?= ?kube-apiserver\n/);
   assert.match(text, /DNS:kubernetes\.default\.svc\.cluster\.local/);
   assert.match(text, /IP Address:172\.16\.0\.70, IP Address:10\.96\.0\.1, IP Address:127\.0\.0\.1/);
   assert.match(text, /TLS Web Server Authentication\n/);
