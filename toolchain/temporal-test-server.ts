@@ -7,7 +7,7 @@ const VERSION = '1.38.0';
 
 const wrapperScript = (java: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
-exec ${java} -XX:TieredStopAtLevel=1 -Xmx512m -cp "$here/jars/*" io.temporal.testserver.TestServer "$@"
+exec ${java} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx512m -cp "$here/jars/*" io.temporal.testserver.TestServer "$@"
 `;
 
 const jars: ToolPackage = {

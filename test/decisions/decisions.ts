@@ -56,7 +56,7 @@ const SUCCESSOR = 'zone04';
 /** Mutations that only write the operation's own plan, state and record. */
 const BOOKKEEPING = ['plan.make', 'page.write', 'record.write'];
 
-/** Shared by all cases of a test file. */
+/** Shared by all cases of a test file, or of the runner's batch of files. */
 let server: Server;
 before(async () => {
   server = await Server.open(ZONE, SUCCESSOR, 'zone02');

@@ -83,13 +83,14 @@ async function assertInvariants(run, setting, undisturbed) {
 
 const versionsOf = ({ services }) => Object.values(services).map(({ version }) => version);
 
-let isDeclared = false;
+const swept = new Set<string>();
 
 /** Declares the sweep of the first table in the operation's own test file. */
 export function sweep(setting, usual, start) {
   const isOwnFile = basename(process.argv[1], '.test.ts').replaceAll('-', '') === setting.type.toLowerCase();
-  if (isDeclared || !isOwnFile || !(isExhaustive || SAMPLED_TYPES.includes(setting.type))) return;
-  isDeclared = true;
+  if (swept.has(setting.type) || !isOwnFile || !(isExhaustive || SAMPLED_TYPES.includes(setting.type)))
+    return;
+  swept.add(setting.type);
   test(`sweep of ${setting.type}`, { concurrency: setting.isAlone ? 1 : 4 }, async (t) => {
     const undisturbed = await start(usual);
     await undisturbed.end();

@@ -325,6 +325,33 @@ test('a failed file is repeated once after all others, and is flaky if it then p
   );
 });
 
+test('the files of a batch share a process, but not their hooks, variables or failures', async (t) => {
+  const marker = process.env['NODE_TEST_CONTEXT'];
+  delete process.env['NODE_TEST_CONTEXT'];
+  t.after(() => marker !== undefined && (process.env['NODE_TEST_CONTEXT'] = marker));
+  const FILES = {
+    a: `import { after } from 'node:test'; process.env.MINE = 'a'; after(() => (globalThis.ended = 'a'));
+      test('one', () => {}); describe('two', () => test('later', () => new Promise((done) => setTimeout(done, 50))));`,
+    b: "test('after a', () => assert.deepEqual([globalThis.ended, process.env.MINE], ['a', undefined]));",
+    c: "test('fails late', async () => { await new Promise((done) => setTimeout(done, 50)); assert.fail(); });",
+    d: "throw new Error('does not load');",
+    e: '',
+    f: "before(() => assert.fail()); test('behind a hook', () => {});",
+    g: "test('ends the process', () => new Promise(() => setTimeout(() => process.exit(3), 200)));",
+    h: "test('not reached in the batch', () => {});",
+  };
+  for (const [name, text] of Object.entries(FILES)) write(`test/domain/batch-${name}.test.ts`, text);
+  const first = new Map();
+  await runFiles(selectTests(findTests(root), 'test', ['test/domain/batch-']), {
+    root,
+    concurrency: 1,
+    limitMs: deadlineMs(30),
+    print: () => {},
+    onResult: (path, result) => first.has(path) || first.set(path, counts(result)),
+  });
+  assert.deepEqual([...first.values()], ['2 0 0', '1 0 0', ...Array(5).fill('0 1 0'), '1 0 0']);
+});
+
 test('linking finds each kind of import that Node refuses, and no error of types', async () => {
   const project = join(root, 'linked');
   write('linked/source.ts', 'export const there = 1; export type Shape = {};');

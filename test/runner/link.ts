@@ -2,8 +2,19 @@
  * Links all test modules as Node would, without running them or checking their types. It finds an import of a file, a
  * package or a name that does not exist, also in a test that only the gate runs.
  */
-import { globSync } from 'node:fs';
-import { build } from 'esbuild';
+import { globSync, readFileSync } from 'node:fs';
+import { build, type Plugin, transform } from 'esbuild';
+
+/** In a TypeScript file, esbuild would take a missing name for a type, and accept it. */
+const stripTypes: Plugin = {
+  name: 'strip types',
+  setup: (bundler) =>
+    bundler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const tsconfigRaw = { compilerOptions: { verbatimModuleSyntax: true } };
+      const { code } = await transform(readFileSync(path, 'utf8'), { loader: 'ts', tsconfigRaw });
+      return { contents: code, loader: 'js' };
+    }),
+};
 
 /** Returns a message for each broken import below `<root>/test`. */
 export async function brokenImports(root: string): Promise<string[]> {
@@ -22,13 +33,13 @@ export async function brokenImports(root: string): Promise<string[]> {
     packages: 'external',
     treeShaking: false,
     logLevel: 'silent',
-    // Node keeps an import that is unused, adds no file extension, and has no `undefined` export.
-    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+    plugins: [stripTypes],
+    // Node adds no file extension.
     resolveExtensions: ['.none'],
     logOverride: { 'import-is-undefined': 'error' },
   }).catch((failure) => failure);
   if (bundle.errors.length > 0)
-    return bundle.errors.map(({ location, text }) => `${location?.file}:${location?.line}: ${text}`);
+    return bundle.errors.map(({ location, text }) => `${location?.file}: ${text}`);
   return brokenPackageImports(bundle.outputFiles[0].text);
 }
 

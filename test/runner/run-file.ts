@@ -1,4 +1,5 @@
-/** Runs one test file in its own process and collects its results. */
+/** Runs a test file, or a batch of them, in a process of its own and collects the results. */
+import { join } from 'node:path';
 import { run } from 'node:test';
 import type { EventData } from 'node:test';
 import { killProcesses, findProcessTree } from './process-tree.ts';
@@ -60,6 +61,51 @@ export async function runFile(
   seed?: string,
 ): Promise<FileResult> {
   const began = performance.now();
+  const { outcomes, output } = await runProcess(path, seedArguments(seed), limitMs, onProgress);
+  return { ...count(path, outcomes), ms: performance.now() - began, output };
+}
+
+/**
+ * Runs the files one after another in one process. If that process fails, the file that was running fails, or else the last
+ * file. The files that it did not reach have no result.
+ */
+export async function runBatch(
+  batch: { readonly paths: readonly string[]; readonly fixture?: string },
+  limitMs: number,
+  seed?: string,
+): Promise<FileResult[]> {
+  const { outcomes, output } = await runProcess(
+    BATCH_PROCESS,
+    [...seedArguments(seed), JSON.stringify(batch)],
+    limitMs,
+  );
+  const results: FileResult[] = [];
+  let own: Outcome[] = [];
+  for (const outcome of outcomes) {
+    const { name, details } = outcome.data;
+    if (name !== batch.paths[results.length]) {
+      own.push(outcome);
+      continue;
+    }
+    results.push({ ...count(name, [...own, outcome]), ms: details.duration_ms, output });
+    own = [];
+  }
+  const outside = own.find(({ failed }) => failed);
+  if (outside === undefined) return results;
+  const at = Math.min(results.length, batch.paths.length - 1);
+  const failures = [{ ...crash(outside.data, own.length - 1), name: batch.paths[at] }];
+  return [...results.slice(0, at), { passed: 0, failed: 1, skipped: 0, ms: 0, failures, skips: [], output }];
+}
+
+const BATCH_PROCESS = join(import.meta.dirname, 'batch-process.ts');
+const seedArguments = (seed?: string): string[] => (seed === undefined ? [] : [`--seed=${seed}`]);
+
+async function runProcess(
+  path: string,
+  argv: string[],
+  limitMs: number,
+  onProgress?: (line: string) => void,
+): Promise<{ outcomes: Outcome[]; output: string }> {
   const outcomes: Outcome[] = [];
   let output = '';
   const limit = new AbortController();
@@ -68,7 +114,6 @@ export async function runFile(
     limit.abort();
     killProcesses(running);
   }, limitMs);
-  const argv = seed === undefined ? [] : [`--seed=${seed}`];
   const stream = run({ files: [path], argv, isolation: 'process', signal: limit.signal });
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));
   stream.on('test:fail', (data) => outcomes.push({ data, failed: true }));
@@ -84,7 +129,7 @@ export async function runFile(
   stream.on('test:diagnostic', ({ message, file }) => (output += file === undefined ? '' : `${message}\n`));
   for await (const _event of stream) void _event;
   clearTimeout(timer);
-  return { ...count(path, outcomes), ms: performance.now() - began, output };
+  return { outcomes, output };
 }
 
 /** Counts the results. Node also reports the file itself as a test named by its path, unless all its tests passed. */

@@ -4,8 +4,19 @@ import type { TestFile } from './files.ts';
 /** The estimates were measured with this many unit tests at once. A shard must not depend on the computer that runs it. */
 const PARALLEL_UNIT_TESTS = 3;
 
-export const minutesOf = ({ stage, gateMinutes }: TestFile): number =>
-  stage === 'unit' ? (gateMinutes ?? 0.1) / PARALLEL_UNIT_TESTS : (gateMinutes ?? 1);
+/** The slowest files of `npm test`, with their minutes on two cores. They keep its shards about equally long. */
+const SLOW_FILES: Readonly<Record<string, number>> = {
+  'test/system/demo.test.ts': 6,
+  'test/services/bad-releases.test.ts': 3,
+  'test/replay/replay.test.ts': 3,
+  'test/project/package.test.ts': 2,
+  'test/decisions/upgrade-zone.test.ts': 2,
+  'test/workflows/lock-manager.test.ts': 2,
+};
+
+export function minutesOf({ path, stage, gateMinutes = SLOW_FILES[path] }: TestFile): number {
+  return stage === 'unit' ? (gateMinutes ?? 0.2) / PARALLEL_UNIT_TESTS : (gateMinutes ?? 0.7);
+}
 
 /** The files of shard `index`, counted from 1, in their original order. All shards take about equally long. */
 export function shardOf(files: readonly TestFile[], index: number, count: number): TestFile[] {

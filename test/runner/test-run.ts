@@ -101,7 +101,7 @@ export class TestRun {
     writeResults(this.resultsFile, this.record, this.results);
   }
 
-  readonly add = (path: string, result: FileResult): void => {
+  readonly add = (path: string, result: FileResult, seed = this.seedOf(path)): void => {
     this.results.set(path, result);
     writeResults(this.resultsFile, this.record, this.results);
     this.#noteInRepository(path, result);
@@ -111,7 +111,7 @@ export class TestRun {
       ...counts,
       at: new Date().toISOString(),
       commit: this.record.commit,
-      seed: this.seedOf(path),
+      seed,
       isExhaustive: this.record.suite === 'exhaustive',
       inputs: this.#inputs.get(path) ?? '',
     });
