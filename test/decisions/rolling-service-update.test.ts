@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
-import { servicesOf, withServices } from './running-services.ts';
+import { servicesOf, withServices, WEB_AND_DB } from './running-services.ts';
 import { activeZone } from './zones.ts';
 
 const world = withServices(activeZone(), servicesOf({ web: 'web:1' }));
@@ -34,15 +34,6 @@ const phasesWithOlderBorder = [
 
 decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
   { when: 'every step passes', then: 'done', ...rolled },
-  {
-    when: 'the error guard is given the threshold of the service, and that is high enough',
-    input: { spec: { ...spec, strategy: { error_threshold: 30 } } },
-    answers: {
-      'service.watch': ({ errors }) => (errors.threshold === 30 ? DEFAULT_REPLY : fails('GateFailed')),
-    },
-    then: 'done',
-    ...rolled,
-  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'it was queued with an approval for the same change',
@@ -306,3 +297,20 @@ const misled = Object.assign(world.copy(), {
 decisionTable({ type: 'RollingServiceUpdate', world: misled, input: { service: 'web', spec: spec! } }, [
   { when: 'the services record is wrong', then: 'done', ...rolled },
 ]);
+
+const published = { service: 'web', spec: { ...WEB_AND_DB.web, strategy: { error_threshold: 30 } } };
+
+decisionTable(
+  { type: 'RollingServiceUpdate', world: withServices(activeZone(), WEB_AND_DB), input: published },
+  [
+    {
+      when: 'the error guard is given the threshold of the service, and that is high enough',
+      input: { restart: true },
+      answers: {
+        'service.watch': ({ errors }) => (errors.threshold === 30 ? DEFAULT_REPLY : fails('GateFailed')),
+      },
+      then: 'done',
+      ...rolled,
+    },
+  ],
+);
