@@ -20,6 +20,7 @@ import { Cloud } from './cloud.ts';
 import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
 import { untilValue } from '../waiting.ts';
+import { skipTime } from '../workflows/stalls.ts';
 
 /** What the lock manager finds: another operation holds the lock. */
 const HELD: ReconcileLockResult = {
@@ -41,6 +42,7 @@ export class Server {
   readonly #runs = new Map<string, Run>();
   readonly #inputs = new Map<string, { readonly zone?: string; readonly machine?: string }>();
   readonly #undeclared = new Set<string>();
+  readonly #activities = { started: 0, running: 0 };
   #workers: readonly Worker[] = [];
   #ended: Promise<unknown> = Promise.resolve();
   #passing: Promise<void> = Promise.resolve();
@@ -65,7 +67,7 @@ export class Server {
     const lockActivities = ['keeper.ask', 'keeper.release', 'keeper.settle', 'keeper.watch', 'keeper.yield'];
     const names = [...Cloud.activities, ...lockActivities];
     const activities = Object.fromEntries(
-      names.map((name) => [name, (input: unknown) => this.#perform(name, input)]),
+      names.map((name) => [name, (input: unknown) => this.#counted(() => this.#perform(name, input))]),
     );
     const common = {
       connection,
@@ -95,9 +97,16 @@ export class Server {
       await Promise.all(this.#open().map((run) => run.answer()));
       // More operations may have started meanwhile.
       const limits = this.#open().map(({ maxSkipMs: patienceMs }) => patienceMs);
-      this.#step = this.#env.sleep(limits.length === 0 ? 1 : Math.min(...limits));
+      const ms = limits.length === 0 ? 1 : Math.min(...limits);
+      this.#step = skipTime(this.#env, ms, () => ({ ...this.#activities }));
       await this.#step;
     }
+  }
+
+  #counted(perform: () => Promise<unknown>): Promise<unknown> {
+    this.#activities.started += 1;
+    this.#activities.running += 1;
+    return perform().finally(() => (this.#activities.running -= 1));
   }
 
   async #perform(activity: string, input: unknown): Promise<unknown> {

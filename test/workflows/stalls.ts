@@ -1,6 +1,7 @@
-/** The time-skipping server can lose a timer or a task, after which a workflow never ends. */
+/** Guards against the time-skipping server's ways to make a test wait for ever. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkflowHandle } from '@temporalio/client';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { deadlineMs } from '../waiting.ts';
 
 const EVENTS_SHOWN = 15;
@@ -20,7 +21,7 @@ export async function unlessStalled<T>(
   const ended = new AbortController();
   const watch = async (): Promise<never> => {
     for (let [before, unchanged] = ['', 0]; unchanged < 4;) {
-      await sleep(deadlineMs(seconds / 4), undefined, { signal: ended.signal, ref: false });
+      await sleep(deadlineMs(seconds / 4), undefined, { signal: ended.signal });
       const { runId, historyLength } = await handle.describe();
       const now = `${runId} ${historyLength} ${otherProgress()}`;
       [before, unchanged] = [now, now === before ? unchanged + 1 : 0];
@@ -32,4 +33,26 @@ export async function unlessStalled<T>(
     );
   };
   return Promise.race([result, watch()]).finally(() => ended.abort());
+}
+
+/**
+ * Skips time. The server skips only while no task is outstanding, and now and then it loses count, after which a skip takes
+ * real time. If nothing has happened for longer than a workflow task may take, this corrects the count.
+ *
+ * @param activities returns how many activities have started, and how many of them are still running
+ */
+export async function skipTime(
+  env: TestWorkflowEnvironment,
+  ms: number,
+  activities: () => { readonly started: number; readonly running: number },
+  quietSeconds = 15,
+): Promise<void> {
+  const skipped = env.sleep(ms).then(() => true);
+  for (;;) {
+    const [before, timer] = [activities(), new AbortController()];
+    const waited = sleep(deadlineMs(quietSeconds), false, { signal: timer.signal });
+    if (await Promise.race([skipped, waited]).finally(() => timer.abort())) return;
+    if (before.running === 0 && activities().started === before.started)
+      await env.connection.testService?.unlockTimeSkipping({});
+  }
 }
