@@ -174,7 +174,7 @@ export const GATE_FILES = {
     'test/system/real-kernel.test.ts': 20.1,
     'test/system/upgrade-from-0.2.0.test.ts': 15.2,
     'test/system/upgrade-from-0.3.0.test.ts': 8,
-    'test/system/upgrade-from-0.4.0.test.ts': 9,
+    'test/system/upgrade-from-0.4.0.test.ts': 12.8,
     'test/system/stock-host.test.ts': 17,
     'test/system/container-demo.test.ts': 1.3,
     'test/operations/hostile.test.ts': 2.6,
