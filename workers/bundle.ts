@@ -62,7 +62,9 @@ async function build(interceptors: readonly string[]): Promise<string> {
     ],
     preloadModules: [modulePath('workflows/runtime/shared-modules.ts')],
     failureConverterPath: modulePath('workflows/runtime/failure-converter.ts'),
-    webpackConfigHook: withPortableModuleNames,
+    // Stack traces need only the positions. A worker would keep several copies of the sources in memory.
+    webpackConfigHook: (config) =>
+      withPortableModuleNames({ ...config, devtool: 'inline-nosources-source-map' }),
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });
   const draft = `${codePath}.${process.pid}`;

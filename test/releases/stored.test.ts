@@ -19,7 +19,7 @@ import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/c
 import { collectRecoverySet } from '../../activities/etcd/recovery-set-mutations.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
-import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
+import { renderedResourceQueries } from '../../activities/zone/rendered-resource-queries.ts';
 import { listImages } from '../../planning/images/catalog.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';

@@ -12,7 +12,7 @@ import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readSchedules } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/cloud/store/services.ts';
-import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
+import { renderedResourceQueries } from '../../activities/zone/rendered-resource-queries.ts';
 import { readStoredCa } from '../../activities/pki/authority-store.ts';
 import { findOperationRecord, readOperationRecords } from '../../clients/operations/records.ts';
 import { readStoredArchiveChecksum } from '../../planning/recipes/upload.ts';
