@@ -1,4 +1,4 @@
-# Images for the workers and the Slack bot, and for the sandbox. Their settings come from the context mounted below ZONEWRIGHT_HOME.
+# Images for the workers and the Slack bot, for one-shot backups and for the sandbox. Their settings come from the context mounted below ZONEWRIGHT_HOME.
 FROM node:24.21.0-bookworm-slim AS workers
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
@@ -11,6 +11,19 @@ USER node
 RUN node workers/bundle.ts
 ENTRYPOINT ["node"]
 CMD ["workers/main.ts"]
+
+# Backs up an attached cluster with one command, as in the CronJob of "etcd attach --cron-job". It downloads nothing when it runs.
+FROM workers AS backup
+USER root
+RUN for tool in temporal etcd etcdutl; do \
+      path=$(ZONEWRIGHT_CACHE=/tmp/cache node clients/cli/main.ts toolchain install $tool | awk 'END { print $2 }') \
+      && install -m 755 "$path" /usr/local/bin/$tool || exit 1; \
+    done && rm -rf /tmp/cache
+ENV ZONEWRIGHT_ONE_SHOT=1 ZONEWRIGHT_TEMPORAL=/usr/local/bin/temporal ZONEWRIGHT_ETCD=/usr/local/bin/etcd \
+    ZONEWRIGHT_ETCDUTL=/usr/local/bin/etcdutl
+USER node
+ENTRYPOINT ["node", "/app/clients/cli/main.ts"]
+CMD ["--help"]
 
 # Packages that the sandbox needs to create machines and networks. It obtains its other tools when it first starts.
 FROM workers AS sandbox

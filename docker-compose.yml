@@ -238,6 +238,10 @@ services:
   workers-aws:
     <<: *server
     command: [workers/main.ts, --host, aws]
+    environment:
+      <<: *server-environment
+      # With several zones, add one variable for each, such as ZONEWRIGHT_BACKUP_PING_URL_ZONE03.
+      ZONEWRIGHT_BACKUP_PING_URL: ${ZONEWRIGHT_BACKUP_PING_URL:-}
     volumes: ['config-aws:/config:ro']
     healthcheck:
       <<: *server-health

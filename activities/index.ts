@@ -90,6 +90,7 @@ import { transitAttachmentHandler, vpcPeeringHandler } from './network/connectio
 import { issuerKeysHandler } from './pki/issuer-keys-handler.ts';
 import { builderPolicyHandler } from './iam/builder-policy-handler.ts';
 import { spotQueries } from './machine/spot-queries.ts';
+import { pingMutations } from './etcd/ping-mutations.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -228,6 +229,7 @@ const createMutations = (
   ...resourceUpdateMutations(handlers),
   ...recoverySetMutations(clients),
   ...retentionMutations(clients),
+  ...pingMutations(settings),
   ...recoveryMutations(clients),
   ...bakeMutations(clients),
   ...borrowedBackupMutations(clients),

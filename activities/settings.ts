@@ -2,6 +2,7 @@ import type { OperationType } from '../domain/operations.ts';
 import type { HandlerSettings } from './runtime/handler-types.ts';
 import type { RoleSettings } from './iam/role-handlers.ts';
 import type { StoreSettings } from './store/document-handler.ts';
+import type { MonitorPing } from './etcd/ping-mutations.ts';
 import type { Dns } from '../domain/network/dns.ts';
 
 export interface ActivitySettings extends HandlerSettings, StoreSettings, RoleSettings {
@@ -12,4 +13,7 @@ export interface ActivitySettings extends HandlerSettings, StoreSettings, RoleSe
   readonly dns: Dns;
   /** The name of the replica bucket, if the context has one. */
   readonly replicaBucket?: string | undefined;
+  readonly pingMonitor?: MonitorPing;
+  /** The pause between the two sweeps of a rollback. Default: until no request can be in flight. */
+  readonly sweepPauseMs?: number | undefined;
 }

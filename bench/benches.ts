@@ -10,6 +10,7 @@ import { operations } from './benches/operations.ts';
 import { start } from './benches/start.ts';
 import { waves } from './benches/waves.ts';
 import type { Bench } from './bench.ts';
+import { attachedBackup } from './benches/attached-backup.ts';
 
 export const BENCHES: readonly Bench[] = [
   start,
@@ -20,6 +21,7 @@ export const BENCHES: readonly Bench[] = [
   waves,
   badRelease,
   backup,
+  attachedBackup,
   openSnapshot,
   limits,
   load,

@@ -216,7 +216,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   backup: {
     method:
-      "Backs up an etcd with 400 MB of values to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",
+      "Backs up an etcd with 400 MB of random values, which do not compress, to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",
     tables: [
       {
         head: ['', 'zonewright', 'baseline'],
@@ -227,7 +227,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
             'etcdctl snapshot save and upload',
           ],
           [
-            'encrypted read-only backup, as of an attached cluster',
+            'compressed and encrypted backup, as of an attached cluster',
             'encrypted read-only backup',
             'etcdctl snapshot save and upload',
           ],
@@ -244,6 +244,23 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
         ],
       },
       list('', same('peak memory', 'peak memory, encrypted')),
+    ],
+  },
+  'attached-backup': {
+    method:
+      "Runs the installed `etcd backup` for an attached cluster, first with an almost empty etcd. Memory is the proportional set size of all of zonewright's processes; `serve` is measured 30 s after a backup.\n\nThen one etcd member gets 100,000 values of 20 kB, and 100 small writes per second. Their latency is measured from the start of each command to its end: `etcdctl snapshot save`, and `etcd backup` without `serve`, which also compresses, encrypts, uploads and proves. etcd, the scratch folder and the S3 server share one disk and two cores.",
+    tables: [
+      list('', {
+        'backup without `serve`': 'one-shot',
+        'backup under `serve`': 'under serve',
+        'peak memory without `serve`': 'peak memory',
+        'memory of an idle `serve`': 'idle serve',
+        '99th percentile of writes, as a multiple of that under etcdctl': '99th percentile, ratio',
+      }),
+      columnPerGroup(
+        { 'no backup': 'idle', ...same('etcdctl', 'zonewright') },
+        same('time', '99th percentile', 'longest write'),
+      ),
     ],
   },
   'open-snapshot': {

@@ -163,6 +163,23 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
     const target = endpoint === undefined ? `AWS in "${region}"` : `"${endpoint}"`;
     return new ClientError('usage', `Cannot reach ${target} ${where}`, { cause: error });
   }
+  if (/^(UNABLE_TO_(VERIFY|GET)|SELF_SIGNED_|DEPTH_ZERO_)/.test(code))
+    return new ClientError(
+      'usage',
+      `Cannot verify the certificate of "${context.aws.endpoint ?? 'AWS'}" ${where}`,
+      {
+        cause: error,
+        expectation: 'the certificate of its CA in --store-cacert, "aws.caFile" or AWS_CA_BUNDLE',
+      },
+    );
+  if (error.name === 'PermanentRedirect')
+    return new ClientError(
+      'usage',
+      `Cannot use bucket "${context.store.bucket}": it is not in "${context.aws.region}" ${where}`,
+      {
+        expectation: `the bucket's region in --store-region or "aws.region"`,
+      },
+    );
   if (BAD_CREDENTIALS.has(error.name)) {
     return new ClientError('usage', `Cannot use the AWS credentials of context "${context.name}"`, {
       cause: error,

@@ -2,9 +2,12 @@
 import { Agent as HttpAgent, type ClientRequest } from 'node:http';
 import { Agent as HttpsAgent, type AgentOptions } from 'node:https';
 import { createRequire } from 'node:module';
+import { readFileSync } from 'node:fs';
+import { getCACertificates } from 'node:tls';
 import { Agent as BaseAgent, type AgentConnectOpts } from 'agent-base';
 import type { Dispatcher } from 'undici';
 import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
+import { ClientError } from './errors.ts';
 
 /** Loads undici on first use, because most commands run without a proxy and loading it would slow their start. */
 const undici = () => createRequire(import.meta.url)('undici') as typeof import('undici');
@@ -83,13 +86,34 @@ export interface AwsProxySettings {
 /** The SDK's default socket limit. */
 const AWS_SOCKETS = 50;
 
-/** Proxy settings for an AWS SDK client. The SDK always contacts the instance metadata service directly. */
-export function awsProxySettings(): AwsProxySettings {
-  if (!hasProxy(process.env)) return {};
+/**
+ * Proxy and CA settings for an AWS SDK client. The SDK always contacts the instance metadata service directly.
+ *
+ * @param caFile a private CA to trust too
+ * @throws {ClientError} if that file cannot be read
+ */
+export function awsProxySettings(
+  caFile: string | undefined = process.env['AWS_CA_BUNDLE'] || undefined,
+): AwsProxySettings {
+  if (!hasProxy(process.env) && caFile === undefined) return {};
+  const options = { maxSockets: AWS_SOCKETS, ...(caFile !== undefined && { ca: withPrivateCa(caFile) }) };
   const handler = () => {
-    const agent = new OutboundAgent({ maxSockets: AWS_SOCKETS });
+    const agent = new OutboundAgent(options);
     return { httpAgent: agent, httpsAgent: agent };
   };
   // Use separate agents, because the SDK destroys its internal credentials client, and that client's agent, after use.
   return { requestHandler: handler(), clientConfig: { requestHandler: handler() } };
+}
+
+function withPrivateCa(file: string): string[] {
+  try {
+    const pem = readFileSync(file, 'utf8');
+    if (!pem.includes('CERTIFICATE-----')) throw new Error('it has no certificate');
+    return [...getCACertificates(), pem];
+  } catch (cause) {
+    throw new ClientError('usage', `Cannot use the CA file "${file}"`, {
+      cause,
+      expectation: 'certificates in PEM format',
+    });
+  }
 }

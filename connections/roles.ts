@@ -15,6 +15,7 @@ export interface Connection extends AwsProxySettings {
   readonly region: string;
   readonly endpoint?: string;
   readonly profile?: string;
+  readonly caFile?: string;
   readonly credentials?: NonNullable<STSClientConfig['credentials']>;
 }
 
@@ -27,7 +28,7 @@ export function awsConnectionOf(
   const RoleArn = role && roles?.[role];
   const connection = {
     ...own,
-    ...awsProxySettings(),
+    ...awsProxySettings(own.caFile),
     ...(awsCredentials && { credentials: awsCredentials }),
   };
   return RoleArn === undefined ? connection : { ...connection, credentials: () => assumeRole(own, RoleArn) };
@@ -48,7 +49,7 @@ const ASSUMED_LIFETIME_MS = 6 * 60_000;
 
 /** The SDK otherwise reads the credentials file only once in a process. */
 function stsWithCurrentFiles(own: Connection): STSClient {
-  const config = { ...own, ...awsProxySettings(), ignoreCache: true };
+  const config = { ...own, ...awsProxySettings(own.caFile), ignoreCache: true };
   return new STSClient(config);
 }
 

@@ -1,6 +1,5 @@
 /** Connects to the Temporal server of a context. */
 import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { getCACertificates } from 'node:tls';
 import type { Interceptor } from '@grpc/grpc-js';
 import { Client, Connection, defaultGrpcRetryOptions, makeGrpcRetryInterceptor } from '@temporalio/client';
@@ -15,9 +14,8 @@ import { failureConverter } from './payloads/failure-converter.ts';
 import { loadPayloadCodec } from './payloads/keys.ts';
 import { refusingKeyUnknownToWorkers } from './payloads/worker-keys.ts';
 import { isTracingEnabled } from './traced.ts';
+import { probe } from './temporal-probe.ts';
 
-/** Timeout for the TCP connection. */
-const CONNECT_TIMEOUT_MS = 5_000;
 /** Timeout for the first gRPC call. It is long because a Temporal server that has just started responds slowly. */
 const FIRST_CALL_TIMEOUT_MS = 20_000;
 
@@ -69,20 +67,6 @@ export function temporalUnreachableError({ name, temporal }: ZonewrightContext, 
     expectation: temporal.embedded
       ? '"zonewright serve" running on this machine, because the context uses its embedded Temporal'
       : 'a Temporal server at this address; "zonewright context show" shows where the address is configured',
-  });
-}
-
-/** Opens a TCP connection to fail at once if the port is closed. gRPC alone would keep retrying until its timeout. */
-function probe(address: string): Promise<void> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
-  return new Promise((resolve, reject) => {
-    const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: CONNECT_TIMEOUT_MS });
-    socket.once('connect', () => resolve());
-    socket.once('timeout', () => reject(new Error(`no answer within ${CONNECT_TIMEOUT_MS / 1000} s`)));
-    socket.once('error', reject);
-    socket.once('connect', () => socket.destroy());
-    socket.once('timeout', () => socket.destroy());
   });
 }
 

@@ -11,6 +11,7 @@ import {
 import type { z } from 'zod';
 import { parseStoredJsonText, refuseNewerObjectFormat } from '../domain/store/formats.ts';
 import type { AwsClients } from './aws.ts';
+import { deleteUnlessLocked } from './backups/object-lock.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
@@ -82,13 +83,15 @@ export async function readDocument<S extends z.ZodType>(
     : parseStoredJsonText(schema, text, `${what} "${object.bucket}/${object.key}"`);
 }
 
-/** Deletes all versions and delete markers of an object. */
+/** Deletes all versions and delete markers of an object. If Object Lock protects a version, hides the object instead. */
 export async function deleteObject({ s3 }: S3, Bucket: string, Key: string): Promise<void> {
   for (;;) {
     const page = await s3.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key }));
     const all = [...(page.Versions ?? []), ...(page.DeleteMarkers ?? [])].filter((one) => one.Key === Key);
     if (all.length === 0) return;
-    for (const { VersionId } of all) await s3.send(new DeleteObjectCommand({ Bucket, Key, VersionId }));
+    for (const { VersionId } of all)
+      if (!(await deleteUnlessLocked(s3, { Bucket, Key, VersionId })))
+        return void (await s3.send(new DeleteObjectCommand({ Bucket, Key })));
   }
 }
 

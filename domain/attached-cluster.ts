@@ -58,6 +58,14 @@ export const readableSecretsWarnings = (cluster: AttachedCluster, bucket: string
         `Secrets are stored readable: every reader of the bucket "${bucket}" can read those of ${cluster.name}. To encrypt the snapshots, run "zonewright etcd attach ${cluster.name} --key-file <file>"`,
       ];
 
+/** The options with which a command names a bucket. */
+export interface StoreOptions {
+  readonly store?: string;
+  readonly storeEndpoint?: string;
+  readonly storeRegion?: string;
+  readonly storeCacert?: string;
+}
+
 /** How to reach a cluster. It is a file on the machine of the cluster's Temporal worker, and all paths are absolute. */
 export const attachmentSchema = z.object({
   format: z.literal(1),
@@ -67,6 +75,8 @@ export const attachmentSchema = z.object({
     certFile: z.string(),
     keyFile: z.string(),
   }),
+  /** The client URLs of all members, as etcd last reported them. Backups use them besides `etcd.endpoints`. */
+  members: z.array(z.string()).optional(),
   /** The context is fixed when attaching, so that `kubectl config use-context` cannot redirect a restore. */
   kubeconfig: z.object({ file: z.string(), context: z.string().optional() }).optional(),
   encryptionConfig: z.string().optional(),
@@ -75,7 +85,14 @@ export const attachmentSchema = z.object({
 });
 export type Attachment = z.output<typeof attachmentSchema>;
 
+/** The connection settings with the endpoints of all known members. */
+export const etcdOfAllMembers = ({ etcd, members = [] }: Attachment): Attachment['etcd'] => ({
+  ...etcd,
+  endpoints: [...new Set([...etcd.endpoints, ...members])],
+});
+
 export interface ClusterInspection {
+  readonly members: readonly string[];
   readonly facts: Pick<AttachedCluster, 'uid' | 'etcd' | 'kubernetesVersion' | 'secretsEncrypted'>;
   readonly kubeconfig: Attachment['kubeconfig'];
   readonly warnings: readonly string[];

@@ -28,6 +28,10 @@ const bucket = patternSchema(
   /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
   'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://"',
 );
+const bucketWithFolder = patternSchema(
+  /^(?![^/]*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/(?!\.\.?(\/|$))[\w.=-]+)*$/,
+  'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://". A folder of letters, digits and "._=-" may follow',
+);
 /** Matches a loopback address with a port. */
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const file = z.string().min(1, 'path of a PEM file');
@@ -232,6 +236,10 @@ const contextFields = z.strictObject({
         description:
           "One URL for all AWS services, for use with an S3-compatible store, or an AWS emulator such as the local sandbox. Default: AWS's regional endpoints.",
       }),
+      caFile: file.exactOptional().meta({
+        description:
+          'PEM file of a private CA to trust for AWS or "endpoint", in addition to the public ones. Default: $AWS_CA_BUNDLE, or none.',
+      }),
       credentials: z
         .strictObject({
           accessKeyId: z.string().min(1).meta({ description: 'The access key id.' }),
@@ -250,7 +258,10 @@ const contextFields = z.strictObject({
     .meta({ description: 'How to connect to AWS.' }),
   store: z
     .strictObject({
-      bucket: bucket.meta({ description: 'The name of the S3 bucket, without "s3://".' }),
+      bucket: bucketWithFolder.meta({
+        description:
+          'The name of the S3 bucket, without "s3://". A context without "environment.domain" can add a folder, as in "acme/etcd".',
+      }),
       keepOldVersionsDays: z.int().min(7).max(36_500).exactOptional().meta({
         description:
           'The number of days after which replaced versions of manifests and other rewritten documents are permanently deleted. Backups, keys and records are not affected. Run "zonewright aws setup" after changing it. Default: they are kept forever.',
@@ -323,6 +334,10 @@ const contextFields = z.strictObject({
 
 export const contextSchema = contextFields
   .superRefine(requireZoneProxyForEncryption)
+  .refine((context) => context.environment.domain === NO_DOMAIN || !context.store.bucket.includes('/'), {
+    path: ['store', 'bucket'],
+    error: 'an S3 bucket name without a folder: zones need a bucket of their own',
+  })
   .superRefine(({ approvals, people }, context) => {
     if (approvals === undefined || context.issues.length > 0) return;
     for (const issue of approvalPolicyIssues(approvals, people))

@@ -1,4 +1,4 @@
-/** The programs of clusters that zonewright did not create. Only the release tests use them. */
+/** The programs of clusters and stores that zonewright did not create. Only the release tests use them. */
 import { condaPackage } from './conda.ts';
 import { goPackage } from './go-module.ts';
 import { SANDBOX_KUBERNETES } from './kubernetes.ts';
@@ -23,3 +23,5 @@ export const kubeadm = prebuilt('kubeadm', SANDBOX_KUBERNETES, 'kubernetes-node'
 export const etcd34 = prebuilt('etcd-3.4', '3.4.16', 'etcd', 'etcd');
 export const etcd35 = builtEtcd('etcd-3.5', '3.5.21');
 export const etcd36 = builtEtcd('etcd-3.6', '3.6.4');
+/** A second S3 server, with TLS and Object Lock. */
+export const minio = prebuilt('minio', '2025.01.20.14.49.07', 'minio-server', 'minio');

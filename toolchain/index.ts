@@ -12,7 +12,7 @@ import { debianPackages, qemu, debianPackagesForTests } from './debian-packages.
 import { type ToolLocation, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
 import { exampleImages } from './example-images.ts';
-import { etcd34, etcd35, etcd36, kubeadm } from './existing-clusters.ts';
+import { etcd34, etcd35, etcd36, kubeadm, minio } from './existing-clusters.ts';
 import { go } from './go.ts';
 import { haproxy } from './haproxy.ts';
 import { helm } from './helm.ts';
@@ -68,6 +68,7 @@ export const TOOLS = {
   'etcd-3.5': etcd35,
   'etcd-3.6': etcd36,
   kubeadm,
+  minio,
   ...kubernetesTools(SANDBOX_KUBERNETES),
   versitygw,
   moto,
@@ -137,6 +138,7 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'kubernetes-e2e',
   'kubernetes-e2e-images',
   'metrics-server',
+  'minio',
   'ministack',
   'packer',
   'podman',

@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { readRecoverySet, type BackupFolderLocation } from '../activities/cloud/store/recovery-sets.ts';
-import { requireDiskSpace, SnapshotRejected } from '../activities/etcd/scratch.ts';
+import { SnapshotRejected } from '../activities/etcd/scratch.ts';
 import { openKeyset, sealedKeySchema } from '../activities/pki/authority-store.ts';
 import { encryptionConfigurationFor } from '../activities/pki/secrets-encryption.ts';
 import { awsClientConfig, withAws, type AwsClients } from '../connections/aws.ts';
@@ -17,8 +17,12 @@ import { isProven } from '../domain/etcd/catalogue.ts';
 import type { SnapshotRequest, SnapshotRun } from '../domain/objects/opened-snapshot.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { parseStoredJsonText } from '../domain/store/formats.ts';
-import { chooseBackup, findZoneOfBackups, listZoneBackups } from '../planning/etcd/backups.ts';
+import { findZoneOfBackups, chooseBackupToRead } from '../planning/etcd/backups.ts';
 import { formatMegabytes } from '../planning/text/table.ts';
+import { requireDiskSpace } from '../activities/etcd/disk-space.ts';
+import { contextOfStoreOptions } from '../connections/store-options.ts';
+import { readAttachment } from '../connections/attachments.ts';
+import { plainSnapshotBytes } from '../domain/etcd/backup.ts';
 
 export interface LocalSnapshot {
   readonly path: string;
@@ -36,13 +40,14 @@ export const fetchSnapshot = (
     : fetchBackup(request.zone, request, workDir, run);
 
 async function fetchObject(
-  { snapshot, storeEndpoint }: SnapshotRequest,
+  request: SnapshotRequest,
   workDir: string,
   { signal, report }: SnapshotRun,
 ): Promise<LocalSnapshot> {
+  const { snapshot } = request;
   const [, Bucket, Key] = /^s3:\/\/([^/]+)\/(.*[^/])$/.exec(snapshot) ?? [];
   if (Key === undefined) throw new SnapshotRejected('expected s3://BUCKET/KEY');
-  const s3 = connectS3(storeEndpoint);
+  const s3 = connectS3(request);
   try {
     const { Body, ContentLength = 0 } = await s3.send(new GetObjectCommand({ Bucket, Key }), {
       abortSignal: signal,
@@ -60,15 +65,17 @@ async function fetchObject(
   }
 }
 
-function connectS3(endpoint: string | undefined): S3Client {
+function connectS3({ storeEndpoint: endpoint, storeRegion, storeCacert: caFile }: SnapshotRequest): S3Client {
   if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
     throw new SnapshotRejected(`--store-endpoint is "${endpoint}", expected an http:// or https:// URL`);
   const { env } = process;
-  const region = env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1';
+  const region = storeRegion ?? (env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1');
   // The context's credentials are not meant for another server.
-  const usesContext = endpoint === undefined && currentContextName() !== undefined;
+  const usesContext = (endpoint ?? storeRegion ?? caFile) === undefined && currentContextName() !== undefined;
   const config = awsClientConfig(
-    usesContext ? loadContext() : { aws: { region, ...(endpoint && { endpoint }) } },
+    usesContext
+      ? loadContext()
+      : { aws: { region, ...(endpoint && { endpoint }), ...(caFile && { caFile }) } },
   );
   const forcePathStyle = Boolean(config.endpoint ?? env['AWS_ENDPOINT_URL_S3'] ?? env['AWS_ENDPOINT_URL']);
   return new S3Client({ ...config, forcePathStyle, followRegionRedirects: true });
@@ -80,22 +87,19 @@ async function fetchBackup(
   workDir: string,
   { signal, report }: SnapshotRun,
 ): Promise<LocalSnapshot> {
-  const context = loadContext();
+  const context = await contextOfStoreOptions(request);
   const { bucket } = context.store;
   const zone = await findZoneOfBackups(name, context);
-  const backups = await listZoneBackups(context, zone);
-  const {
-    backup,
-    folder,
-    state,
-    snapshot: record,
-  } = chooseBackup(backups, request.snapshot, zone, { isFit: isProven, what: 'proven backup' });
+  const chosen = await chooseBackupToRead(context, zone, request.snapshot, isProven);
+  for (const warning of chosen.warnings) report(`warning: ${warning}`);
+  const { backup, folder, state, snapshot: record } = chosen.backup;
+  const keyFile = request.keyFile ?? readAttachment(context.name, zone)?.snapshotKeyFile;
   if (record === undefined) throw new SnapshotRejected(`the backup is ${state}, and has no snapshot`);
-  await requireDiskSpace(workDir, 2 * record.bytes);
+  await requireDiskSpace(workDir, 2 * plainSnapshotBytes(record));
   report(`downloading ${backup} (${formatMegabytes(record.bytes)}, ${state})`);
   const path = join(workDir, 'download');
   return withAws(context, async (aws) => {
-    await downloadBackup(aws.s3, { bucket, record, file: path, keyFile: request.keyFile }, signal);
+    await downloadBackup(aws.s3, { bucket, record, file: path, keyFile }, signal);
     if (request.encryptionConfig !== undefined) return { path };
     try {
       return { path, encryptionConfiguration: await readZoneKeys(aws, { bucket, folder }, signal) };

@@ -39,6 +39,8 @@ import {
 } from './version.ts';
 import { workflowWorkerActivities } from './workflow-activities.ts';
 import { limitHeapGrowth, MAX_CACHED_WORKFLOWS } from './workflow-cache.ts';
+import { assertPingUrlsValid, pingMonitor } from '../connections/backup-ping.ts';
+import { runClusterWorkers } from './cluster-workers.ts';
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
@@ -63,7 +65,14 @@ export const workerSettings = {
 
 export type AnyActivities = Record<string, (...args: never[]) => Promise<unknown>>;
 
-export interface WorkerProcessOptions {
+/** What differs for the workers of a one-shot command. */
+interface WorkerOverrides {
+  readonly sweepPauseMs?: number;
+  /** Returns the Temporal client of the activities (default: a new one, which is never closed). */
+  readonly connect?: typeof connectTemporal;
+}
+
+export interface WorkerProcessOptions extends WorkerOverrides {
   readonly context: ZonewrightContext;
   readonly hosts: readonly WorkerTaskQueueKind[];
   /** Wraps the activities before they are registered. Tests use it to run each activity twice. */
@@ -76,6 +85,8 @@ export interface WorkerProcessOptions {
   readonly takesOver?: boolean;
   /** `address:port` for this process's Prometheus metrics (default: no metrics). */
   readonly metrics?: string | undefined;
+  /** Also run the workers of the clusters that are attached on this machine. */
+  readonly servesAttached?: boolean;
 }
 
 /** Creates the AWS clients for one task queue's worker, using a separate IAM role if the context names one for it. */
@@ -95,6 +106,7 @@ async function activitiesOf(
   host: WorkerTaskQueueKind,
   context: ZonewrightContext,
   { listeners }: WorkerTracing,
+  { sweepPauseMs, connect = connectTemporal }: WorkerOverrides,
 ): Promise<AnyActivities> {
   if (host === 'workflows') return {};
   const clients = clientsOf(context, host, listeners);
@@ -112,7 +124,7 @@ async function activitiesOf(
       ...accessMutations(clients, { ...stored, people, approvals, environment: context.environment.name }),
     };
   }
-  const temporal = await connectTemporal(context, await loadPayloadCodec(context, host));
+  const temporal = await connect(context, await loadPayloadCodec(context, host));
   if (host === 'keeper')
     return {
       ...lockManagerMutations(clients, temporal, stored),
@@ -126,6 +138,8 @@ async function activitiesOf(
       permissionsBoundary: aws.permissionsBoundary,
       dns: new DnsLookup(dns),
       replicaBucket: store.replica?.bucket,
+      pingMonitor,
+      sweepPauseMs,
     }),
     ...createTemporalActivities(clients, temporal, stored),
     ...activities,
@@ -134,7 +148,7 @@ async function activitiesOf(
 
 async function optionsOf(
   host: WorkerTaskQueueKind,
-  { context, wrap, options = {} }: WorkerProcessOptions,
+  { context, wrap, options = {}, ...overrides }: WorkerProcessOptions,
   bundle: { readonly codePath: string },
   tracing: WorkerTracing,
 ): Promise<Partial<WorkerOptions>> {
@@ -150,7 +164,7 @@ async function optionsOf(
       ...workflowWorkerActivities(context.approvals),
     };
   }
-  const activities = await activitiesOf(host, context, tracing);
+  const activities = await activitiesOf(host, context, tracing, overrides);
   return {
     ...options,
     activities: wrap ? wrap(activities) : activities,
@@ -173,9 +187,16 @@ async function connectNatively(
   }
 }
 
-/** Runs workers until the process is signalled to stop. Running activities then have ten seconds to finish. */
-export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
-  installTemporalRuntime(config.metrics);
+interface CreatedWorkers {
+  readonly workers: readonly Worker[];
+  readonly connection: NativeConnection;
+  readonly bundle: { readonly codePath: string };
+  readonly tracing: WorkerTracing;
+}
+
+/** Creates a worker for each task queue, without running it. The Temporal runtime must be installed. */
+export async function createWorkers(config: WorkerProcessOptions): Promise<CreatedWorkers> {
+  if (config.hosts.includes('aws')) assertPingUrlsValid();
   const tracing = await createWorkerTracing();
   const codec = await loadPayloadCodec(config.context, config.hosts[0]);
   const connection = await connectNatively(config.context, codec);
@@ -195,6 +216,13 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
       return Worker.create({ ...common, ...options, ...encryption, taskQueue: TASK_QUEUES[host] });
     }),
   );
+  return { workers, connection, bundle, tracing };
+}
+
+/** Runs workers until the process is signalled to stop. Running activities then have ten seconds to finish. */
+export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
+  installTemporalRuntime(config.metrics);
+  const { workers, connection, bundle, tracing } = await createWorkers(config);
   const running = Promise.all(workers.map((worker) => worker.run()));
   const ended = new AbortController();
   if (config.hosts.includes('pki'))
@@ -208,8 +236,10 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
     await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
   for (const host of config.hosts)
     writeLog({ level: 'INFO', message: 'worker ready', queue: TASK_QUEUES[host] });
+  const clusters = config.servesAttached && runClusterWorkers(config.context, connection, ended.signal);
   await running;
   ended.abort();
+  await clusters;
   await connection.close();
   await tracing.stop();
 }

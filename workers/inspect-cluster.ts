@@ -10,19 +10,22 @@ import type { InspectCluster } from '../domain/attached-cluster.ts';
 import { DAY } from '../domain/durations.ts';
 import { createProgressEstimator, obtainAllTools } from '../toolchain/index.ts';
 import { executablesOnPath } from '../toolchain/on-path.ts';
+import { withEtcdVoters, type EtcdAccess } from '../activities/cloud/etcd/client.ts';
+import { KUBE_SYSTEM_KEY } from '../domain/etcd/identity.ts';
 
 export const inspectCluster: InspectCluster = async (
   { etcd, kubeconfig, encryptionConfig, snapshotKeyFile, scratchFolder },
   report,
 ) => {
-  if (executablesOnPath('setpriv').length === 0)
-    throw new ClientError('usage', 'Cannot prove backups on this machine: "setpriv" is not on PATH', {
+  const missing = ['setpriv', 'ionice'].find((program) => executablesOnPath(program).length === 0);
+  if (missing !== undefined)
+    throw new ClientError('usage', `Cannot prove backups on this machine: "${missing}" is not on PATH`, {
       expectation: 'Linux with util-linux',
     });
   if (snapshotKeyFile !== undefined) await readSnapshotKeys(snapshotKeyFile);
   if (encryptionConfig !== undefined) await readEncryptionConfiguration(encryptionConfig, report);
   const { expiresAt, unreachable } = await assertEtcdUsable(etcd);
-  const { secrets, ...facts } = await readEtcdFacts(etcd);
+  const { secrets, members, ...facts } = await readEtcdFacts(etcd);
   const api = await withScratchFolder(
     { folder: scratchFolder },
     async (workDir) => kubeconfig && connectWithKubeconfig(kubeconfig, workDir),
@@ -42,8 +45,13 @@ export const inspectCluster: InspectCluster = async (
     warnings.push('the API server encrypts Secrets, so restoring a namespace needs --encryption-config');
   const secretsEncrypted = secrets.encrypted > 0 && secrets.readable === 0;
   return {
+    members,
     facts: { ...facts, kubernetesVersion: api?.version, secretsEncrypted },
     kubeconfig: kubeconfig && { ...kubeconfig, context: api?.context },
     warnings,
   };
 };
+
+/** Reads the namespace that identifies the cluster, for `doctor`. */
+export const readKubeSystem = (etcd: EtcdAccess): Promise<string | undefined> =>
+  withEtcdVoters(etcd, async (client) => (await client.get(KUBE_SYSTEM_KEY).string()) ?? undefined);

@@ -19,8 +19,16 @@ export interface LogLine {
   readonly error?: string;
 }
 
+let isMuted = false;
+
+/** Drops all later lines below `ERROR`. */
+export function muteLog(): void {
+  isMuted = true;
+}
+
 /** Writes a log line to stderr, with `at` as its timestamp. */
 export function writeLog({ level, message, ...about }: LogLine, at = new Date()): void {
+  if (isMuted && level !== 'ERROR') return;
   const time = at.toISOString();
   if (!process.stderr.isTTY) {
     process.stderr.write(`${printableJson({ time, level, message, ...about })}\n`);

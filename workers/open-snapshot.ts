@@ -3,12 +3,7 @@ import { access, constants, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  requireDiskSpace,
-  SnapshotRejected,
-  withRestoredEtcd,
-  withScratchFolder,
-} from '../activities/etcd/scratch.ts';
+import { SnapshotRejected, withRestoredEtcd, withScratchFolder } from '../activities/etcd/scratch.ts';
 import { prepareSnapshotFile, type SnapshotFile } from '../activities/snapshot/file.ts';
 import { readKubernetesVersion, readRegistry, type Registry } from '../activities/snapshot/registry.ts';
 import { ClientError } from '../connections/errors.ts';
@@ -30,6 +25,7 @@ import {
 import { executablesOnPath } from '../toolchain/on-path.ts';
 import { readSnapshotKeys } from '../connections/backups/snapshot-keys.ts';
 import type { LocalSnapshot } from './fetch-snapshot.ts';
+import { requireDiskSpace } from '../activities/etcd/disk-space.ts';
 
 /** etcd allocates its write-ahead log in files of 64 MB. */
 const WAL_BYTES = 128 * 1024 * 1024;
@@ -51,6 +47,7 @@ export const withOpenedSnapshot: WithOpenedSnapshot = async (request, run, use) 
           ? { path: resolve(request.snapshot) }
           : await (await import('./fetch-snapshot.ts')).fetchSnapshot(request, workDir, run);
         const file = await prepareSnapshotFile(source.path, workDir, run.signal, keys);
+        if (file.entry !== undefined) run.report(`opening "${file.entry}" of the archive`);
         const encryptionConfiguration = given ?? source.encryptionConfiguration;
         return restore({ request, file, workDir, encryptionConfiguration }, run, use);
       },
@@ -137,12 +134,13 @@ async function restore<T>(
 
 const summaryOf = (
   { bytes, hasChecksum }: SnapshotFile,
-  { revision, keys, kinds }: Registry,
+  { revision, keys, kinds, otherKeys }: Registry,
 ): SnapshotSummary => ({
   revision,
   bytes,
   hasChecksum,
   keys,
+  otherKeys,
   objects: kinds
     .flatMap(({ kind, counts }) =>
       [...counts].map(([namespace, count]) => ({ ...(namespace && { namespace }), kind, count })),

@@ -11,7 +11,7 @@ const isHost = (name: string): name is WorkerTaskQueueKind =>
  * Runs a Temporal worker process until it is signalled to stop: `zonewright worker` and `node workers/main.ts`. Its connections
  * come from the context (`ZONEWRIGHT_CONTEXT`).
  *
- * @param args `[--host workflows,aws,pki,keeper] [--take-over] [--metrics ADDRESS:PORT] [--record FILE]`
+ * @param args `[--host workflows,aws,pki,keeper] [--take-over] [--attached] [--metrics ADDRESS:PORT] [--record FILE]`
  */
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
@@ -19,6 +19,7 @@ export async function run(args: readonly string[]): Promise<void> {
     options: {
       host: { type: 'string', default: WORKER_TASK_QUEUE_KINDS.join(',') },
       'take-over': { type: 'boolean', default: false },
+      attached: { type: 'boolean', default: false },
       metrics: { type: 'string' },
       record: { type: 'string' },
     },
@@ -37,6 +38,7 @@ export async function run(args: readonly string[]): Promise<void> {
     context,
     hosts: withImpliedLockManagerQueue(hosts, context),
     takesOver: values['take-over'],
+    servesAttached: values.attached,
     metrics,
   });
 }

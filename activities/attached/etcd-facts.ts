@@ -3,6 +3,8 @@ import type { Etcd3 } from 'etcd3';
 import type { AttachedCluster } from '../../domain/attached-cluster.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { withEtcdVoters, type EtcdAccess } from '../cloud/etcd/client.ts';
+import { KUBE_SYSTEM_KEY, uidOfStoredNamespace } from '../../domain/etcd/identity.ts';
+import { listMemberEndpoints } from '../etcd/source-member.ts';
 
 interface SecretCounts {
   encrypted: number;
@@ -11,9 +13,9 @@ interface SecretCounts {
 
 export interface EtcdFacts extends Pick<AttachedCluster, 'uid' | 'etcd'> {
   readonly secrets: SecretCounts;
+  readonly members: readonly string[];
 }
 
-const KUBE_SYSTEM = '/registry/namespaces/kube-system';
 /** A Secret can have 1 MiB, and a response 64 MiB. */
 const SECRETS_PER_PAGE = 50;
 
@@ -22,18 +24,19 @@ export const readEtcdFacts = (access: EtcdAccess): Promise<EtcdFacts> =>
   withEtcdVoters(access, async (client) => {
     const [{ header, version }, namespace] = await Promise.all([
       client.maintenance.status(),
-      client.get(KUBE_SYSTEM).string(),
+      client.get(KUBE_SYSTEM_KEY).string(),
     ]);
     if (namespace === null)
       throw new ZonewrightError(
         'InvalidInput',
-        `Cannot attach etcd at ${access.endpoints.join(', ')}: it has no key "${KUBE_SYSTEM}"; expected the main etcd of a Kubernetes cluster`,
+        `Cannot attach etcd at ${access.endpoints.join(', ')}: it has no key "${KUBE_SYSTEM_KEY}"; expected the main etcd of a Kubernetes cluster`,
       );
-    // The UID precedes labels and annotations in protobuf and in JSON. An encrypted namespace shows none.
-    const uid = namespace.startsWith('k8s:enc:')
-      ? undefined
-      : /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/.exec(namespace)?.[0];
-    return { uid, etcd: { clusterId: header.cluster_id, version }, secrets: await countSecrets(client) };
+    return {
+      uid: uidOfStoredNamespace(namespace),
+      etcd: { clusterId: header.cluster_id, version },
+      secrets: await countSecrets(client),
+      members: await listMemberEndpoints(client),
+    };
   });
 
 /** Reads every Secret, because those written before encryption was turned on stay readable. */

@@ -18,6 +18,7 @@ import {
   readObject,
   tagsOfMetadata,
   listObjectVersions,
+  deleteVersionUnlessLocked,
 } from '../cloud/store/objects.ts';
 import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
@@ -35,7 +36,7 @@ export const etcdBackupHandler = (
 ): ResourceHandler<PlanOf<'etcd-backup'>, RefOf<'etcd-backup'>> => ({
   async describe({ bucket, folder, claim }, { owner, signal }) {
     const object = await readObject(s3, { bucket, key: backupKeys(folder).claim }, signal);
-    if (!object) return [];
+    if (!object || (await readObject(s3, { bucket, key: backupKeys(folder).rolledBack }, signal))) return [];
     const isClaim = isDeepStrictEqual(JSON.parse(object.text), claim);
     return [
       {
@@ -59,7 +60,9 @@ export const etcdBackupHandler = (
     const pin = (await readRetention(s3BackupStore(s3, bucket, signal), zone)).pins[backup];
     if (pin !== undefined)
       throw new ZonewrightError('Conflict', `Cannot remove backup "${backup}": ${pin.actor} has pinned it`);
-    await removeBackup(s3, bucket, id, signal);
+    if (await removeBackup(s3, bucket, id, signal)) return;
+    // The backup now counts as abandoned, and retention deletes it once Object Lock allows that.
+    await putObject(s3, { bucket, key: backupKeys(id).rolledBack }, '{}', undefined, { signal });
   },
 
   /** Lists the backup of an operation, unless it is pinned. Lists none for a zone, because backups outlive it. */
@@ -69,24 +72,30 @@ export const etcdBackupHandler = (
     if (pins[scope.operation] !== undefined) return [];
     const folder = backupFolder(scope.zone, scope.operation);
     const versions = await listObjectVersions(s3, store, folder, signal);
-    return versions.length === 0 ? [] : [{ id: folder, ref: { id: folder }, operation: scope.operation }];
+    const isGone = versions.length === 0 || versions.some(({ key }) => key === backupKeys(folder).rolledBack);
+    return isGone ? [] : [{ id: folder, ref: { id: folder }, operation: scope.operation }];
   },
 });
 
-/** Deletes a backup's objects. The record is deleted first, so a partly deleted backup is never listed as valid. */
+/**
+ * Deletes a backup's objects. The record is deleted first, so a partly deleted backup is never listed as valid.
+ *
+ * @returns false if Object Lock protects one of them
+ */
 export async function removeBackup(
   s3: WorkerAwsClients['s3'],
   bucket: string,
   folder: string,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   await abortUploads(s3, bucket, folder, signal);
   const { record, claim } = backupKeys(folder);
   const rank = (key: string): number => (key === record ? 0 : key === claim ? 2 : 1);
   const versions = await listObjectVersions(s3, bucket, folder, signal);
   for (const { key, versionId } of versions.toSorted((a, b) => rank(a.key) - rank(b.key))) {
-    await deleteS3ObjectVersion(s3, { bucket, key }, versionId, signal);
+    if (!(await deleteVersionUnlessLocked(s3, { bucket, key }, versionId, signal))) return false;
   }
+  return true;
 }
 
 type Plan = PlanOf<'snapshot-copy'>;

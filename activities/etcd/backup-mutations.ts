@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { Context } from '@temporalio/activity';
 import type { Etcd3 } from 'etcd3';
@@ -18,33 +17,15 @@ import {
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { uploadStream } from '../cloud/store/upload.ts';
-import { CORE_API_SERVED, prepareApiServer, withScratchApiServer } from './backup-api-server.ts';
-import { readCanary, writeCanary } from './backup-canary.ts';
-import { formatMegabytes, reportProgress, throttledProgress } from './progress.ts';
+import { reportProgress } from './progress.ts';
 import { SnapshotRejected, withRestoredEtcd } from './scratch.ts';
-import {
-  writeSnapshotMarker,
-  streamSnapshot,
-  readEtcdKeyCountAndHash,
-  withEtcdMemberForSnapshot,
-  type SnapshotMarker,
-  type SnapshotSourceMember,
-  readSnapshotMarker,
-} from './snapshot.ts';
-import { hashAtRevision, countKeysAtRevision } from './state.ts';
+import { markSnapshot, withEtcdMemberForSnapshot } from './source-member.ts';
+import { takeSnapshot, type SnapshotInput } from './take-snapshot.ts';
+import { readBackupContents } from './contents.ts';
+import { hashAtRevision, countKeysAtRevision, sampleAtRevision } from './state.ts';
 import { readSnapshotRecord, withDownloadedSnapshot } from './stored-snapshot.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { BackupAccess } from '../zone-access.ts';
-import { encryptStream } from '../../connections/backups/age.ts';
-import { readSnapshotKeys } from '../../connections/backups/snapshot-keys.ts';
-
-export interface SnapshotInput {
-  readonly bucket: string;
-  /** The backup's folder, created by the `etcd-backup` handler. */
-  readonly folder: string;
-  readonly backup: string;
-}
 
 export interface ProveBackupInput extends SnapshotInput {
   /** Id of the operation that proves the backup. */
@@ -52,6 +33,10 @@ export interface ProveBackupInput extends SnapshotInput {
   /** Present if the backup has a recovery set, whose key has been delivered. Borders before 0.3.0 ignore it. */
   readonly apiServer?: BackupApiServerSettings;
 }
+
+// An attached cluster's backup needs neither, and is spared the memory of the Kubernetes client.
+const loadApiServer = () => import('./backup-api-server.ts');
+const loadCanary = () => import('./backup-canary.ts');
 
 /** @param kubernetes the zone's API server; without it, backups get no canary Secret */
 export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernetes?: KubernetesAccess) => ({
@@ -64,8 +49,8 @@ export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernet
     // The canary comes first, so that a member which has reached the marker's revision has it too.
     const canary = access.readOnly
       ? undefined
-      : kubernetes && access.apiServer && (await writeCanary(kubernetes, signal));
-    const mark = await (access.readOnly ? readSnapshotMarker(etcd) : writeSnapshotMarker(etcd));
+      : kubernetes && access.apiServer && (await (await loadCanary()).writeCanary(kubernetes, signal));
+    const mark = await markSnapshot(etcd, access.readOnly === true);
     const record = await withEtcdMemberForSnapshot(etcd, mark, (member) =>
       takeSnapshot(access, input, member, mark, signal),
     );
@@ -100,62 +85,13 @@ export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernet
         sha256: evidence.object?.sha256 ?? '',
         bytes: evidence.object?.bytes ?? 0,
       },
-      etcd: record.source.version,
+      ...(evidence.contents && { contents: evidence.contents }),
+      etcd: evidence.etcd ?? '',
       startedAt,
       endedAt: new Date().toISOString(),
     };
   }),
 });
-
-async function takeSnapshot(
-  { s3, snapshotKeyFile }: BackupAccess,
-  { bucket, folder, backup }: SnapshotInput,
-  member: SnapshotSourceMember,
-  mark: SnapshotMarker,
-  signal: AbortSignal,
-): Promise<SnapshotRecord> {
-  const startedAt = new Date().toISOString();
-  const attempt = newAttemptId();
-  const key = backupKeys(folder).snapshot(attempt);
-  const onBytes = throttledProgress(
-    (bytes) => `${formatMegabytes(bytes)} of about ${formatMegabytes(member.dbBytes)} uploaded`,
-  );
-  const [secret] = snapshotKeyFile === undefined ? [] : await readSnapshotKeys(snapshotKeyFile);
-  const bytes = streamSnapshot(member, signal);
-  const first = await bytes.next();
-  const state = readEtcdKeyCountAndHash(member, mark.revision);
-  // The query runs while the member streams the snapshot. An error surfaces when it is awaited, after the upload.
-  state.catch(() => undefined);
-  const body = secret ? encryptStream(prepend(first, bytes), secret) : prepend(first, bytes);
-  // An upload that fails before it reads would leave the member's read transaction open.
-  const uploaded = await uploadStream(s3, { bucket, key }, body, { signal, onBytes }).finally(() =>
-    bytes.return(),
-  );
-  return {
-    format: 1,
-    backup,
-    attempt,
-    key,
-    ...uploaded,
-    ...(secret && { encryption: { format: 'age', keyId: secret.id } }),
-    ...mark,
-    ...(await state),
-    source: member.source,
-    startedAt,
-    endedAt: new Date().toISOString(),
-  };
-}
-
-/** The random suffix keeps keys unique even if a restored Temporal server dispatches the same attempt twice. */
-function newAttemptId(): string {
-  const { activityId, attempt } = Context.current().info;
-  return `${activityId}-${attempt}-${randomBytes(4).toString('hex')}`;
-}
-
-async function* prepend(first: IteratorResult<Buffer, void>, rest: AsyncGenerator<Buffer>) {
-  if (!first.done) yield first.value;
-  yield* rest;
-}
 
 /** Why the proof of a snapshot cannot read a canary Secret. `undefined` if it can, or if the border wrote none. */
 function whySecretIsNotRead(
@@ -172,8 +108,9 @@ async function gatherEvidence(
   { bucket, apiServer: settings }: ProveBackupInput,
   record: SnapshotRecord,
   signal: AbortSignal,
-): Promise<ProofEvidence> {
-  const apiServer = record.canary && settings && (await prepareApiServer(access, settings));
+): Promise<ProofEvidence & Partial<Pick<ProofRecord, 'contents' | 'etcd'>>> {
+  const apiServer =
+    record.canary && settings && (await (await loadApiServer()).prepareApiServer(access, settings));
   return withDownloadedSnapshot(access, bucket, record, signal, async ({ workDir, file, object }) => {
     if (object === undefined) return {};
     if (object.undecryptable !== undefined) return { object, refused: object.undecryptable };
@@ -182,9 +119,15 @@ async function gatherEvidence(
       return await withRestoredEtcd(access.scratch, workDir, file, signal, async (etcd) => {
         await rm(file);
         reportProgress('verifying the restored data');
-        const evidence = { object, restored: await stateOf(etcd, record) };
-        const isDamaged = proofVerdict(checkRestoredSnapshot(record, evidence)) === 'not proven';
-        if (apiServer === undefined || isDamaged) return evidence;
+        const { version } = await etcd.maintenance.status();
+        const compared = { object, restored: await stateOf(etcd, record), etcd: version };
+        if (proofVerdict(checkRestoredSnapshot(record, compared)) === 'not proven') return compared;
+        const evidence = { ...compared, contents: await readBackupContents(etcd, signal) };
+        if (apiServer === undefined) return evidence;
+        const [{ CORE_API_SERVED, withScratchApiServer }, { readCanary }] = await Promise.all([
+          loadApiServer(),
+          loadCanary(),
+        ]);
         // The API server comes last, because it writes to the scratch etcd.
         const launch = { ...apiServer, workDir, etcd, waitFor: CORE_API_SERVED };
         const canary = await withScratchApiServer(launch, signal, (api) => readCanary(api, etcd, signal));
@@ -197,14 +140,18 @@ async function gatherEvidence(
   });
 }
 
-async function stateOf(client: Etcd3, { nonce, revision, hash }: SnapshotRecord): Promise<RestoredState> {
+async function stateOf(
+  client: Etcd3,
+  { nonce, revision, hash, sample }: SnapshotRecord,
+): Promise<RestoredState> {
   const { header } = await client.maintenance.status();
   const asReason = (error: unknown) => ({ because: (error as Error).message });
   return {
     revision: header.revision,
     nonce: nonce && (await nonceAt(client, nonce)),
     keys: await countKeysAtRevision(client, revision).catch(asReason),
-    hash: await hashAsOf(client, revision, hash).catch(asReason),
+    hash: sample === undefined ? await hashAsOf(client, revision, hash).catch(asReason) : hash,
+    sample: sample && (await sampleAtRevision(client, revision).catch(asReason)),
   };
 }
 

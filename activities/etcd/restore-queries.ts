@@ -15,6 +15,7 @@ import { describeBackup, s3BackupStore, type BackupName } from '../cloud/store/b
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { latestBackup } from '../../domain/etcd/latest.ts';
 
 export const restoreQueries = ({ s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>) => ({
   /** Fails with `InvalidInput` if a new director could not be launched, or could not start from this backup. */
@@ -50,7 +51,7 @@ export async function describeBackupToRestore(
 ): ReturnType<typeof describeBackup> {
   if (name.backup !== 'latest') return describeBackup(s3, name, signal);
   const all = await readBackups(s3BackupStore(s3, name.bucket, signal), name.zone, Date.now());
-  const latest = all.find(({ state }) => state === 'proven');
+  const latest = latestBackup(all);
   if (latest !== undefined) return describeBackup(s3, { ...name, backup: latest.backup }, signal);
   throw new ZonewrightError('InvalidInput', `Cannot restore zone "${name.zone}": it has no proven backup`);
 }

@@ -1,20 +1,21 @@
 import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
+import { readBackups, type Backup, isProven } from '../../domain/etcd/catalogue.ts';
 import { updateRetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { mergeRetentionRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { s3BackupStore, type ZoneBackupsRef } from '../cloud/store/backups.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
-  deleteS3ObjectVersion,
   putObject,
   putS3DocumentIfAbsent,
   listObjectVersions,
+  deleteVersionUnlessLocked,
 } from '../cloud/store/objects.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import { removeBackup } from './backup-handlers.ts';
 import { minOfLocalAndTemporalNow, temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { contentLossText, withLossesPinned } from '../../domain/etcd/content-loss.ts';
 
 interface BackupFolder {
   readonly bucket: string;
@@ -39,7 +40,7 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
           key.endsWith('/snapshot.db') && !(key === record.key && isRecorded(versionId)),
       );
       for (const { key, versionId } of strays)
-        await deleteS3ObjectVersion(s3, { bucket, key }, versionId, signal);
+        await deleteVersionUnlessLocked(s3, { bucket, key }, versionId, signal);
       return { ended, deleted: strays.length };
     },
   ),
@@ -57,7 +58,8 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   ),
 
   /**
-   * Deletes the backups that no retention rule or pin keeps, oldest first. The selection is based on the current
+   * Pins the last backup from before a loss of content, and deletes the backups that no retention rule or pin keeps,
+   * oldest first. The selection is based on the current
    * listing and is recorded before the first deletion; from then on, those backups cannot be pinned.
    */
   'backup.retain': asActivity('remove old backups', (backups: ZoneBackupsRef) =>
@@ -75,24 +77,48 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   ),
 });
 
+export interface RetentionOutcome {
+  readonly removed: readonly string[];
+  /** The number of expired backups that Object Lock still protects. */
+  readonly locked?: number;
+  readonly contentLoss?: string;
+}
+
 async function removeOldBackups(
   s3: WorkerAwsClients['s3'],
   { bucket, zone }: ZoneBackupsRef,
   alsoKeep?: Retention,
-): Promise<{ removed: string[] }> {
+): Promise<RetentionOutcome> {
   const signal = Context.current().cancellationSignal;
   const store = s3BackupStore(s3, bucket, signal);
+  let backups: readonly Backup[] = [];
   let expired: readonly Backup[] = [];
-  await updateRetentionRecord(store, zone, async (record) => {
+  const { contentCheck } = await updateRetentionRecord(store, zone, async (stored) => {
     // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
-    const backups = await readBackups(store, zone, minOfLocalAndTemporalNow());
+    backups = await readBackups(store, zone, minOfLocalAndTemporalNow());
+    const now = Math.max(Date.now(), temporalNow());
+    const record = withLossesPinned(stored, backups, now);
     const rules = alsoKeep === undefined ? record.rules : mergeRetentionRules(record.rules, alsoKeep);
-    const { remove } = planRetention(backups, { ...record, rules }, Math.max(Date.now(), temporalNow()));
+    const { remove } = planRetention(backups, { ...record, rules }, now);
     expired = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
     if (remove.length === 0) return record;
     const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));
     return { ...record, removing: [...new Set([...still, ...remove])] };
   });
-  for (const { folder } of expired) await removeBackup(s3, bucket, folder, signal);
-  return { removed: expired.map(({ backup }) => backup) };
+  const [removed, locked]: [string[], string[]] = [[], []];
+  for (const { backup, folder } of expired)
+    ((await removeBackup(s3, bucket, folder, signal)) ? removed : locked).push(backup);
+  // A locked backup can be pinned again.
+  if (locked.length > 0)
+    await updateRetentionRecord(store, zone, (record) => ({
+      ...record,
+      removing: record.removing.filter((name) => !locked.includes(name)),
+    }));
+  const loss = contentCheck?.lastLoss;
+  const isNew = loss !== undefined && loss.foundAfter === backups.find(isProven)?.backup;
+  return {
+    removed,
+    ...(locked.length > 0 && { locked: locked.length }),
+    ...(isNew && { contentLoss: contentLossText(zone, loss) }),
+  };
 }

@@ -1,17 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  lstat,
-  mkdir,
-  mkdtemp,
-  open,
-  readdir,
-  readFile,
-  rm,
-  stat,
-  statfs,
-  writeFile,
-} from 'node:fs/promises';
+import { lstat, mkdir, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
@@ -25,6 +14,8 @@ export interface ScratchEtcdSettings {
   readonly etcdutl: string;
   /** Set for a member's `db` file, which does not end in a checksum. Its structure is checked instead. */
   readonly withoutChecksum?: boolean;
+  /** Restore with idle I/O priority, because a real etcd may use the same disk. */
+  readonly yieldsDisk?: boolean;
 }
 
 /** etcd or etcdutl rejected a snapshot. This marks the backup as invalid; it does not fail the activity. */
@@ -92,17 +83,6 @@ async function processStartTime(pid: string): Promise<string> {
   return line.slice(line.lastIndexOf(')') + 2).split(' ')[19] ?? '';
 }
 
-/** @throws {ZonewrightError} `GateFailed` if the disk has less than `bytes` free */
-export async function requireDiskSpace(folder: string, bytes: number): Promise<void> {
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  const { bavail, bsize } = await statfs(folder);
-  if (bavail * bsize >= bytes) return;
-  throw new ZonewrightError(
-    'GateFailed',
-    `Cannot restore into "${folder}": ${bytes} bytes of disk space are needed, ${bavail * bsize} are free`,
-  );
-}
-
 export const scratchEtcdSocket = (workDir: string): string => `${workDir}/client.sock`;
 
 /**
@@ -131,6 +111,8 @@ export async function withRestoredEtcd<T>(
     `--listen-client-urls=unix://${socket}`,
     `--advertise-client-urls=unix://${socket}`,
     '--enable-grpc-gateway=false',
+    // The data is thrown away, and a sync would delay the log of a real etcd on the same disk.
+    '--unsafe-no-fsync=true',
     '--quota-backend-bytes=17179869184',
     '--log-level=error',
   ]);
@@ -155,14 +137,17 @@ export async function withRestoredEtcd<T>(
 }
 
 async function restore(
-  { etcdutl, withoutChecksum }: ScratchEtcdSettings,
+  { etcdutl, withoutChecksum, yieldsDisk }: ScratchEtcdSettings,
   snapshot: string,
   flags: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
   if (withoutChecksum) await runEtcdutl(etcdutl, ['snapshot', 'status', snapshot], signal);
   const skip = withoutChecksum ? ['--skip-hash-check'] : [];
-  await runEtcdutl(etcdutl, ['snapshot', 'restore', snapshot, ...flags, ...skip], signal);
+  const args = ['snapshot', 'restore', snapshot, ...flags, ...skip];
+  await (yieldsDisk
+    ? runEtcdutl('ionice', ['--class=idle', '--ignore', etcdutl, ...args], signal)
+    : runEtcdutl(etcdutl, args, signal));
 }
 
 async function runEtcdutl(etcdutl: string, args: readonly string[], signal: AbortSignal): Promise<void> {

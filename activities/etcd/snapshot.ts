@@ -1,156 +1,18 @@
-import { randomBytes } from 'node:crypto';
+/** Streams a snapshot from an etcd member. */
 import { connect, constants, type ClientHttp2Stream } from 'node:http2';
-import type { Etcd3 } from 'etcd3';
-import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
-import {
-  listEtcdAlarms,
-  connectEtcd,
-  getMemberStatus,
-  withEtcdVoters,
-  toRetryableEtcdError,
-  type EtcdAccess,
-} from '../cloud/etcd/client.ts';
-import { hashAtRevision, countKeysAtRevision } from './state.ts';
-import { assertEtcdUsable, etcdTlsOptions } from '../../connections/backups/etcd-check.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import type { EtcdAccess } from '../cloud/etcd/client.ts';
+import { etcdTlsOptions } from '../../connections/backups/etcd-check.ts';
 
-const NONCE_KEY = '/zonewright/backup';
-const DELAY_MS = 2_000;
 /** A member that sends no data for this long, while the reader is waiting, is considered hung. */
 const STALL_MS = 60_000;
-
-/** A member that a snapshot can be taken from. */
-export interface SnapshotSourceMember {
-  readonly access: EtcdAccess;
-  readonly client: Etcd3;
-  readonly endpoint: string;
-  readonly source: SnapshotRecord['source'];
-  /** Size of the member's database, which is also the size of its snapshot. */
-  readonly dbBytes: number;
-}
-
-/** The nonce and revision that a snapshot must contain, which show that it was taken after the backup started. */
-export type SnapshotMarker = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms' | 'readOnly'>;
-
-/** Takes the marker from a linearizable read, whose revision includes every write that etcd has acknowledged. */
-export async function readSnapshotMarker(access: EtcdAccess): Promise<SnapshotMarker> {
-  const read = async (client: Etcd3): Promise<SnapshotMarker> => {
-    const [alarms, { header }] = await Promise.all([listEtcdAlarms(client), client.get(NONCE_KEY).exec()]);
-    return { revision: header.revision, alarms, readOnly: true };
-  };
-  try {
-    return await withEtcdVoters(access, read, toRetryableEtcdError('etcd', access, DELAY_MS));
-  } catch (error) {
-    // Waiting does not help if the cause is an expired certificate.
-    await assertEtcdUsable(access);
-    throw error;
-  }
-}
-
-/**
- * Writes a nonce that no earlier snapshot can contain. An etcd with an active alarm is read-only;
- * in that case its current revision serves as the marker.
- */
-export const writeSnapshotMarker = (access: EtcdAccess): Promise<SnapshotMarker> =>
-  withEtcdVoters(
-    access,
-    async (client) => {
-      const alarms = await listEtcdAlarms(client);
-      if (alarms.length > 0) {
-        const { header } = await client.get(NONCE_KEY).exec();
-        return { revision: header.revision, alarms };
-      }
-      const value = `${new Date().toISOString()} ${randomBytes(16).toString('hex')}`;
-      const { revision } = (await client.put(NONCE_KEY).value(value)).header;
-      return { nonce: { key: NONCE_KEY, value, revision }, revision, alarms: [] };
-    },
-    toRetryableEtcdError('etcd', access, DELAY_MS),
-  );
-
-/**
- * Runs `body` with a member that has reached the marker's revision. Prefers members without a CORRUPT alarm,
- * then followers, because the leader is busier.
- *
- * @throws {NotYet} if no member qualifies, with the reason for each
- */
-export async function withEtcdMemberForSnapshot<T>(
-  access: EtcdAccess,
-  { revision, alarms }: SnapshotMarker,
-  body: (member: SnapshotSourceMember) => Promise<T>,
-): Promise<T> {
-  const candidates = await Promise.all(
-    access.endpoints.map((endpoint) => inspect(access, endpoint, revision)),
-  );
-  const isCorrupt = ({ source }: SnapshotSourceMember) =>
-    alarms.includes(`CORRUPT on member ${source.memberId}`);
-  const rank = (one: SnapshotSourceMember & Leading) => 2 * Number(isCorrupt(one)) + Number(one.leads);
-  const fit = candidates.filter((one) => 'client' in one).toSorted((a, b) => rank(a) - rank(b));
-  try {
-    const [member] = fit;
-    if (member) return await body(member);
-    const why = candidates.map((one) => ('because' in one ? `${one.endpoint}: ${one.because}` : ''));
-    throw new NotYet(`waiting for an etcd member: ${why.join('; ')}`, DELAY_MS);
-  } finally {
-    for (const { client } of fit) client.close();
-  }
-}
-
-interface Leading {
-  readonly leads: boolean;
-}
-type Candidate = (SnapshotSourceMember & Leading) | { readonly endpoint: string; readonly because: string };
-
-async function inspect(access: EtcdAccess, endpoint: string, revision: string): Promise<Candidate> {
-  const status = await getMemberStatus(access, endpoint);
-  if (status === undefined) return { endpoint, because: 'it does not respond' };
-  if (status.isLearner) return { endpoint, because: 'it is a learner' };
-  if (status.leader === undefined) return { endpoint, because: 'it has no leader' };
-  const client = connectEtcd(access, [endpoint]);
-  try {
-    const { header, dbSize, version } = await client.maintenance.status();
-    if (BigInt(header.revision) < BigInt(revision))
-      throw new Error(`it is at etcd revision ${header.revision}, expected at least ${revision}`);
-    const { members } = await client.cluster.memberList({});
-    const member = members.find(({ ID }) => ID === status.id)?.name ?? '';
-    const source = { member, memberId: status.id, clusterId: header.cluster_id, version };
-    return { access, client, endpoint, source, dbBytes: Number(dbSize), leads: status.leader === status.id };
-  } catch (error) {
-    client.close();
-    return { endpoint, because: (error as Error).message };
-  }
-}
-
-/**
- * Reads the key count and hash at `revision` from a member that has started streaming its snapshot. A restored copy of
- * the snapshot must yield the same values: later compactions do not affect it, and earlier ones can be repeated on it.
- *
- * @throws {NotYet} if the revision has been compacted; the next attempt uses a later one
- */
-export async function readEtcdKeyCountAndHash(
-  { client, endpoint }: SnapshotSourceMember,
-  revision: string,
-): Promise<Pick<SnapshotRecord, 'keys' | 'hash' | 'lastRevision'>> {
-  try {
-    const { header } = await client.maintenance.status();
-    const [keys, hash] = [
-      await countKeysAtRevision(client, revision),
-      await hashAtRevision(client, revision),
-    ];
-    return { lastRevision: header.revision, keys, hash };
-  } catch (error) {
-    throw new NotYet(
-      `waiting for the key-value hash of etcd member ${endpoint}: ${(error as Error).message}`,
-      DELAY_MS,
-    );
-  }
-}
 
 /**
  * Streams a snapshot with backpressure, including etcd's checksum trailer.
  * Each chunk is only valid until the next one is requested.
  */
 export async function* streamSnapshot(
-  { access, endpoint }: Pick<SnapshotSourceMember, 'access' | 'endpoint'>,
+  { access, endpoint }: { readonly access: EtcdAccess; readonly endpoint: string },
   signal: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
   const stalled = new AbortController();

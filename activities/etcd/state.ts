@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { Etcd3, type IHashKVResponse } from 'etcd3';
 
 const DEADLINE_MS = 10_000;
@@ -6,7 +7,7 @@ const DEADLINE_MS = 10_000;
 export const connectEtcdSocket = (path: string): Etcd3 =>
   new Etcd3({
     hosts: `unix:${path}`,
-    grpcOptions: { 'grpc.default_authority': 'localhost' },
+    grpcOptions: { 'grpc.default_authority': 'localhost', 'grpc.max_receive_message_length': 64 * 2 ** 20 },
     defaultCallOptions: () => ({ deadline: Date.now() + DEADLINE_MS }),
   });
 
@@ -51,6 +52,24 @@ const isCompactedUpTo = (client: Etcd3, revision: string): Promise<boolean> =>
 /** Counts the keys at a revision. */
 export async function countKeysAtRevision(client: Etcd3, revision: string): Promise<string> {
   const everything = Buffer.from([0]);
-  const range = { key: everything, range_end: everything, count_only: true, revision };
+  const range = { key: everything, range_end: everything, count_only: true, revision, serializable: true };
   return (await client.kv.range(range, await fullReadDeadline(client))).count;
+}
+
+/** Where a sample reads. Leases change every few seconds, which ties the sample to its moment. */
+const SAMPLED_FROM = [
+  '\0',
+  ...['configmaps', 'deployments', 'leases', 'namespaces', 'secrets'].map((kind) => `/registry/${kind}/`),
+];
+const KEYS_PER_PLACE = 8;
+
+/** Returns the SHA-256 of a few dozen keys, their values and their revisions. */
+export async function sampleAtRevision(client: Etcd3, revision: string): Promise<string> {
+  const hash = createHash('sha256');
+  for (const from of SAMPLED_FROM) {
+    const range = { key: Buffer.from(from), range_end: Buffer.from([0]), limit: KEYS_PER_PLACE };
+    const { kvs } = await client.kv.range({ ...range, revision, serializable: true });
+    for (const { key, value, mod_revision } of kvs) hash.update(key).update(mod_revision).update(value);
+  }
+  return hash.digest('hex');
 }

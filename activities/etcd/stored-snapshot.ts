@@ -3,24 +3,24 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { join } from 'node:path';
 import {
   fetchSnapshot,
-  isDiskFull,
   type FetchedSnapshot,
   type SnapshotDownload,
   type StoredSnapshot,
 } from '../../connections/backups/download.ts';
-import { ZonewrightError } from '../../domain/errors.ts';
 import {
   backupKeys,
   backupFolderOfKey,
   snapshotRecordSchema,
   type SnapshotRecord,
+  plainSnapshotBytes,
 } from '../../domain/etcd/backup.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { cloudErrorCode } from '../cloud/aws/errors.ts';
 import { readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
-import { requireDiskSpace, withScratchFolder } from './scratch.ts';
+import { withScratchFolder } from './scratch.ts';
+import { requireDiskSpace, withDiskFullExplained } from './disk-space.ts';
 
 /** Reads the metadata record of an etcd snapshot. Returns `undefined` if the record does not exist. */
 export async function readSnapshotRecord(
@@ -57,20 +57,19 @@ export const withDownloadedSnapshot = <T>(
   signal: AbortSignal,
   body: (downloaded: DownloadedSnapshot) => Promise<T>,
 ): Promise<T> =>
-  withScratchFolder(scratch, async (workDir) => {
-    // Check only now, because the directories of killed processes have just been deleted.
-    await requireDiskSpace(scratch.folder, 2 * record.bytes + WAL_BYTES);
-    const file = join(workDir, 'snapshot.db');
-    return body({
-      workDir,
-      file,
-      object: await downloadSnapshot(s3, { bucket, record, file, keyFile }, signal),
-    });
-  }).catch((error: unknown) => {
-    if (!isDiskFull(error)) throw error;
-    const message = `Cannot restore into "${scratch.folder}": the disk is full`;
-    throw new ZonewrightError('GateFailed', message, { cause: error });
-  });
+  withDiskFullExplained(
+    scratch.folder,
+    withScratchFolder(scratch, async (workDir) => {
+      // Check only now, because the directories of killed processes have just been deleted.
+      await requireDiskSpace(scratch.folder, 2 * plainSnapshotBytes(record) + WAL_BYTES);
+      const file = join(workDir, 'snapshot.db');
+      return body({
+        workDir,
+        file,
+        object: await downloadSnapshot(s3, { bucket, record, file, keyFile }, signal),
+      });
+    }),
+  );
 
 /** Downloads and decrypts the recorded version, and reports progress. Returns `undefined` if it does not exist. */
 export function downloadSnapshot(

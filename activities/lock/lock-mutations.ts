@@ -5,6 +5,7 @@ import {
   isAdoptZoneRequest,
   temporalNamespaceOwningZone,
   staleEpochReason,
+  takesLockOver,
 } from '../../domain/lock/epoch.ts';
 import {
   fencingTokenOf,
@@ -86,7 +87,8 @@ export const lockManagerMutations = (
           const present = requests.filter(
             (one) => holdsLock(holding, one) || !staleEpochReason(holding, one, namespace),
           );
-          if (isForeign(holding, namespace) && !present.some(isAdoptZoneRequest))
+          const takesOver = present.some(takesLockOver);
+          if (isForeign(holding, namespace) && !takesOver && !present.some(isAdoptZoneRequest))
             return managedElsewhere(holding, requests);
           const found = await currentLiveness(holding, present, ending);
           awaitEnd(ending, found);
@@ -102,7 +104,10 @@ export const lockManagerMutations = (
             return settledOf(holding, decided, lives, quietMs);
           }
           const { namespace: _, ...withoutNamespace } = updated;
-          const kept = { ...updated, namespace: temporalNamespaceOwningZone(holding, updated, namespace) };
+          const kept = {
+            ...updated,
+            namespace: takesOver ? namespace : temporalNamespaceOwningZone(holding, updated, namespace),
+          };
           const written = last && !isLockHeld(updated) ? withoutNamespace : kept;
           stored = await writeLockRecord(s3, bucket, written, stored, signalOf());
         }

@@ -8,6 +8,7 @@ import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
 import { readBackupObjects, type Candidate } from '../objects/backup-objects.ts';
 import { findUnreadable, type SnapshotReader } from './readability.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { keysOutside } from './registry.ts';
 
 export async function exportNamespace(reader: SnapshotReader, namespace: string): Promise<ExportedNamespace> {
   await requireNamespace(reader, namespace);
@@ -39,6 +40,9 @@ export async function exportNamespace(reader: SnapshotReader, namespace: string)
       .filter(isCustomResource)
       .map(kindOf),
   );
+  const outside: string[] = [];
+  for await (const key of keysOutside(reader.etcd, reader.registry.prefix, reader.signal))
+    if (key.includes(`/${namespace}/`)) outside.push(key);
   return {
     objects: kept.map((one) => (lostItsVolume(one) ? askingForNewVolume(one.wanted) : one.wanted)),
     notes: [
@@ -52,6 +56,7 @@ export async function exportNamespace(reader: SnapshotReader, namespace: string)
         'these claims ask for new, empty volumes, because theirs were not set to Retain',
         kept.filter(lostItsVolume).map(({ name }) => name),
       ),
+      ...note(`left out, because they are not below ${reader.registry.prefix}`, outside),
       ...note('the cluster needs the definitions of', [...customKinds]),
     ],
     unreadable,

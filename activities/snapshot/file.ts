@@ -1,170 +1,204 @@
 /** Turns a user's file into one that etcdutl can restore. The format is told by the content, not by the name. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createWriteStream } from 'node:fs';
 import { open, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { createGunzip, createInflateRaw, createZstdDecompress } from 'node:zlib';
-import { SnapshotRejected, requireDiskSpace } from '../etcd/scratch.ts';
-import { decryptIfEncrypted, NoMatchingKey } from '../../connections/backups/age.ts';
+import { NoMatchingKey } from '../../connections/backups/age.ts';
+import { ByteReader } from '../../connections/backups/byte-reader.ts';
 import type { SnapshotKey } from '../../connections/backups/snapshot-keys.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { requireDiskSpace } from '../etcd/disk-space.ts';
+import { formatMegabytes } from '../etcd/progress.ts';
+import { SnapshotRejected } from '../etcd/scratch.ts';
+import { ARCHIVE_FORMATS, readFileInChunks, type ArchiveEntry } from './archive-formats.ts';
 
 export interface SnapshotFile {
   readonly path: string;
   readonly bytes: number;
   readonly hasChecksum: boolean;
+  /** The file's name in the archive that it came from. */
+  readonly entry?: string | undefined;
 }
 
-type Unpack = (from: string, to: string, signal: AbortSignal, keys?: readonly SnapshotKey[]) => Promise<void>;
+const MEBIBYTE = 2 ** 20;
+const MAX_LAYERS = 6;
+/** Enough to see a tar header, and both meta pages of a database with pages of up to 64 KiB. */
+const HEAD_BYTES = 65 * 1024;
 
-const CHUNKS = { chunkSize: 256 * 1024 };
-const read = (path: string, range = {}) =>
-  createReadStream(path, { highWaterMark: CHUNKS.chunkSize, ...range });
-const write = (path: string) => createWriteStream(path, { mode: 0o600 });
-const copy: Unpack = (from, to, signal) => pipeline(read(from), write(to), { signal });
-
-const FORMATS: readonly { name: string; magic: string; at?: number; unpack: Unpack }[] = [
-  {
-    name: 'gzip',
-    magic: '1f8b',
-    unpack: (from, to, signal) => pipeline(read(from), createGunzip(CHUNKS), write(to), { signal }),
-  },
-  {
-    name: 'zstd',
-    magic: '28b52ffd',
-    unpack: (from, to, signal) => pipeline(read(from), createZstdDecompress(CHUNKS), write(to), { signal }),
-  },
-  { name: 'xz', magic: 'fd377a585a00', unpack: withProgram('xz') },
-  { name: 'bzip2', magic: '425a68', unpack: withProgram('bzip2') },
-  { name: 'zip', magic: '504b0304', unpack: unzip },
-  { name: 'tar', magic: '7573746172', at: 257, unpack: untar },
-  { name: 'age', magic: Buffer.from('age-encryption.org/').toString('hex'), unpack: decrypt },
-];
-const MAX_LAYERS = 3;
-
-/** Unpacks into `workDir` if necessary. @throws {SnapshotRejected} if the file is not a complete etcd database */
+/** Unpacks into `workDir` if necessary. @throws {SnapshotRejected} unless the file holds one complete etcd database */
 export async function prepareSnapshotFile(
   source: string,
   workDir: string,
   signal: AbortSignal,
   keys: readonly SnapshotKey[] = [],
 ): Promise<SnapshotFile> {
-  let path = source;
-  for (let layer = 0; layer < MAX_LAYERS; layer++) {
-    const head = await readHead(path);
-    const format = FORMATS.find(({ magic, at = 0 }) => head.toString('hex', at).startsWith(magic));
-    if (format === undefined) break;
-    const unpacked = join(workDir, `unpacked-${layer}`);
-    await format.unpack(path, unpacked, signal, keys).catch((cause: NodeJS.ErrnoException) => {
-      if (signal.aborted || cause.syscall === 'write') throw cause;
-      if (cause instanceof NoMatchingKey)
-        throw new SnapshotRejected(
-          keys.length === 0
-            ? 'it is encrypted; specify --key-file'
-            : 'it is encrypted with a key that is not in the key file',
-        );
-      throw new SnapshotRejected(`it cannot be unpacked as ${format.name}: ${cause.message}`, { cause });
-    });
-    if (dirname(path) === workDir) await rm(path);
-    path = unpacked;
-  }
-  const file = await inspect(path);
-  if (file.hasChecksum || dirname(path) === workDir) return file;
-  await requireDiskSpace(workDir, 2 * file.bytes);
-  // A running member locks its file, and etcdutl would wait for that lock.
-  await copy(path, join(workDir, 'member.db'), signal);
-  return inspect(join(workDir, 'member.db'));
+  const { size } = await stat(source);
+  if (size === 0) throw new SnapshotRejected('it is empty');
+  const head = await readHead(source);
+  // A running member locks its file, and etcdutl would wait for that lock. A file without a checksum is therefore copied.
+  if (isDatabase(head) && describeDatabase(head, size).hasChecksum)
+    return { path: source, bytes: size, hasChecksum: true };
+  const search = new Search(workDir, Math.max(1024 * MEBIBYTE, 50 * size), keys, signal);
+  const content = readFileInChunks(source);
+  await search.visit({ content, path: source }, 0).finally(() => content.destroy());
+  return search.choose();
 }
 
-/** Reads 512 bytes, padded with zeros. */
-export async function readHead(path: string, position = 0): Promise<Buffer> {
+/** Reads the beginning of a file, padded with zeros. */
+export async function readHead(path: string): Promise<Buffer> {
   const handle = await open(path);
   try {
-    return (await handle.read({ buffer: Buffer.alloc(512), position })).buffer;
+    return (await handle.read({ buffer: Buffer.alloc(HEAD_BYTES), position: 0 })).buffer;
   } finally {
     await handle.close();
   }
 }
 
 /** Offsets in the two meta pages at the start of a bbolt database. */
-const META = { magic: 16, pageSize: 24, pages: 56 };
+const META = { magic: 16, pageSize: 24, pages: 56, end: 64 };
 const CHECKSUM_BYTES = 32;
-const isDatabase = (head: Buffer): boolean => head.readUInt32LE(META.magic) === 0xed0cdaed;
+const isDatabase = (head: Buffer): boolean =>
+  head.length >= META.end && head.readUInt32LE(META.magic) === 0xed0cdaed;
 
-async function inspect(path: string): Promise<SnapshotFile> {
-  const [{ size: bytes }, head] = await Promise.all([stat(path), readHead(path)]);
-  if (bytes === 0) throw new SnapshotRejected('it is empty');
-  if (!isDatabase(head))
-    throw new SnapshotRejected(
-      `it is not an etcd database; expected a file from "etcdctl snapshot save" or a member's db file, plain or as ${FORMATS.map(({ name }) => name).join(', ')}`,
-    );
+/** The size that the database's header gives. */
+function bytesInUse(head: Buffer): number {
   const pageSize = head.readUInt32LE(META.pageSize);
-  const metas = [head, await readHead(path, pageSize)].filter(isDatabase);
-  const needed = pageSize * Math.max(...metas.map((meta) => Number(meta.readBigUInt64LE(META.pages))));
-  if (bytes < needed)
-    throw new SnapshotRejected(`it is truncated: it has ${bytes} bytes, expected at least ${needed}`);
-  const rest = bytes % pageSize;
+  const metas = [head, head.subarray(pageSize)].filter(isDatabase);
+  return pageSize * Math.max(...metas.map((meta) => Number(meta.readBigUInt64LE(META.pages))));
+}
+
+function describeDatabase(head: Buffer, bytes: number): Pick<SnapshotFile, 'bytes' | 'hasChecksum'> {
+  if (bytes < bytesInUse(head))
+    throw new SnapshotRejected(
+      `it is truncated: it has ${bytes} bytes, expected at least ${bytesInUse(head)}`,
+    );
+  const rest = bytes % head.readUInt32LE(META.pageSize);
   if (rest !== 0 && rest !== CHECKSUM_BYTES)
     throw new SnapshotRejected(
       `it is truncated or damaged: ${rest} bytes follow its last page, expected a checksum of ${CHECKSUM_BYTES}`,
     );
-  return { path, bytes, hasChecksum: rest !== 0 };
+  return { bytes, hasChecksum: rest !== 0 };
 }
 
-function decrypt(
-  from: string,
-  to: string,
-  signal: AbortSignal,
-  keys: readonly SnapshotKey[] = [],
-): Promise<void> {
-  return pipeline(decryptIfEncrypted(read(from), keys), write(to), { signal });
-}
+class EndlessArchive extends SnapshotRejected {}
 
-function withProgram(program: string): Unpack {
-  return async (from, to, signal) => {
-    const child = spawn(program, ['-dc', '--', from], { stdio: ['ignore', 'pipe', 'pipe'] });
-    await once(child, 'spawn').catch((cause: unknown) => {
-      throw new Error(`"${program}" is not on PATH`, { cause });
-    });
-    const [[code], problem] = await Promise.all([
-      once(child, 'close'),
-      text(child.stderr),
-      pipeline(child.stdout, write(to), { signal }),
-    ]).finally(() => child.kill());
-    if (code !== 0) throw new Error(problem.trim().split('\n')[0]);
-  };
-}
+/** Looks through all layers of a file for databases. It writes only those to disk, and zip files inside other archives. */
+class Search {
+  readonly #workDir: string;
+  readonly #keys: readonly SnapshotKey[];
+  readonly #signal: AbortSignal;
+  readonly #found: SnapshotFile[] = [];
+  /** Why an entry of an archive could not be searched. */
+  readonly #problems: string[] = [];
+  /** How many more bytes may be unpacked. A database adds its own size. */
+  #budget: number;
+  #unpacked = 0;
+  #files = 0;
+  #hasEntries = false;
 
-/** Unpacks the archive's first file, which is where k3s and RKE2 put the snapshot. */
-async function unzip(from: string, to: string, signal: AbortSignal): Promise<void> {
-  const header = await readHead(from);
-  const [flags, method] = [header.readUInt16LE(6), header.readUInt16LE(8)];
-  if ((flags & 1) !== 0 || method !== 8)
-    throw new Error('expected the snapshot as its first entry, deflated and without a password');
-  const start = 30 + header.readUInt16LE(26) + header.readUInt16LE(28);
-  const [input, inflate] = [read(from, { start }), createInflateRaw(CHUNKS)];
-  // The input is not part of the pipeline, because the rest of the archive is never read.
-  input.on('error', (error) => inflate.destroy(error)).pipe(inflate);
-  await pipeline(inflate, write(to), { signal }).finally(() => input.destroy());
-}
-
-/** Unpacks the archive's only database. Backup scripts often add the cluster's certificates. */
-async function untar(from: string, to: string, signal: AbortSignal): Promise<void> {
-  const archive = (await import('tar-stream')).extract();
-  const input = read(from).on('error', (error) => archive.destroy(error));
-  input.pipe(archive as unknown as NodeJS.WritableStream);
-  const names: string[] = [];
-  try {
-    for await (const entry of archive) {
-      const path = names.length === 0 ? to : `${to}.other`;
-      await pipeline(entry, write(path), { signal });
-      if (isDatabase(await readHead(path))) names.push(entry.header.name);
-    }
-  } finally {
-    input.destroy();
+  constructor(workDir: string, budget: number, keys: readonly SnapshotKey[], signal: AbortSignal) {
+    this.#workDir = workDir;
+    this.#budget = budget;
+    this.#keys = keys;
+    this.#signal = signal;
   }
-  if (names.length !== 1)
-    throw new Error(`expected one etcd database in it, found ${names.join(', ') || 'none'}`);
+
+  async visit(
+    { content, path, name }: ArchiveEntry & { readonly path?: string },
+    layer: number,
+  ): Promise<void> {
+    const reader = new ByteReader(this.#counted(content));
+    const head = await reader.peek(HEAD_BYTES);
+    if (isDatabase(head)) return this.#saveDatabase(reader, head, name);
+    const format = ARCHIVE_FORMATS.find(({ matches }) => matches(head));
+    if (format === undefined || layer === MAX_LAYERS) return;
+    const asFile = async (): Promise<string> => path ?? this.#save(reader.take(), Infinity);
+    try {
+      for await (const entry of format.unpack(reader.take(), { asFile, keys: this.#keys }))
+        if (entry.name === undefined) await this.visit({ ...entry, name }, layer + 1);
+        else await this.#visitEntry(entry, layer + 1);
+    } catch (cause) {
+      if (cause instanceof SnapshotRejected || this.#isFatal(cause)) throw cause;
+      if (cause instanceof NoMatchingKey)
+        throw new SnapshotRejected(
+          this.#keys.length === 0
+            ? 'it is encrypted; specify --key-file'
+            : 'it is encrypted with a key that is not in the key file',
+        );
+      throw new SnapshotRejected(`it cannot be unpacked as ${format.name}: ${(cause as Error).message}`, {
+        cause,
+      });
+    }
+  }
+
+  /** A damaged entry does not hide a good snapshot beside it. */
+  async #visitEntry(entry: ArchiveEntry, layer: number): Promise<void> {
+    this.#hasEntries = true;
+    await this.visit(entry, layer).catch((error: Error) => {
+      if (this.#isFatal(error)) throw error;
+      this.#problems.push(`${entry.name}: ${error.message}`);
+    });
+  }
+
+  #isFatal(error: unknown): boolean {
+    const isOfDisk = error instanceof ZonewrightError || (error as NodeJS.ErrnoException).syscall === 'write';
+    return this.#signal.aborted || isOfDisk || error instanceof EndlessArchive;
+  }
+
+  async *#counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+    for await (const chunk of content) {
+      this.#signal.throwIfAborted();
+      this.#unpacked += chunk.length;
+      if (this.#unpacked > this.#budget)
+        throw new EndlessArchive(
+          `it unpacks to more than ${formatMegabytes(this.#budget)} that are not an etcd database; extract the snapshot yourself`,
+        );
+      yield chunk;
+    }
+  }
+
+  async #saveDatabase(reader: ByteReader, head: Buffer, entry: string | undefined): Promise<void> {
+    // A member's file is larger than what it uses, because bbolt grows it in steps.
+    const limit = 2 * bytesInUse(head) + 64 * MEBIBYTE;
+    await requireDiskSpace(this.#workDir, 2 * bytesInUse(head));
+    this.#budget += MAX_LAYERS * limit;
+    const path = await this.#save(reader.take(), limit);
+    this.#found.push({ path, entry, ...describeDatabase(head, (await stat(path)).size) });
+  }
+
+  async #save(content: AsyncIterable<Buffer>, limit: number): Promise<string> {
+    const [workDir, step] = [this.#workDir, 64 * MEBIBYTE];
+    async function* guarded(): AsyncGenerator<Buffer, void> {
+      let [bytes, checked] = [0, step];
+      for await (const chunk of content) {
+        bytes += chunk.length;
+        if (bytes > limit)
+          throw new EndlessArchive('it is damaged: it is far larger than the header of its database says');
+        if (bytes > checked) await requireDiskSpace(workDir, step).then(() => (checked += step));
+        yield chunk;
+      }
+    }
+    const path = join(workDir, `unpacked-${this.#files++}`);
+    await pipeline(guarded(), createWriteStream(path, { mode: 0o600 }), { signal: this.#signal });
+    return path;
+  }
+
+  /** Prefers a snapshot, which has a checksum, to the file of a member. */
+  async choose(): Promise<SnapshotFile> {
+    const snapshots = this.#found.filter(({ hasChecksum }) => hasChecksum);
+    const best = snapshots.length > 0 ? snapshots : this.#found;
+    const [chosen, other] = best;
+    if (chosen !== undefined && other === undefined) {
+      for (const { path } of this.#found) if (path !== chosen.path) await rm(path);
+      return chosen;
+    }
+    if (!this.#hasEntries)
+      throw new SnapshotRejected(
+        `it is not an etcd database; expected a file from "etcdctl snapshot save" or a member's db file, plain or as ${ARCHIVE_FORMATS.map(({ name }) => name).join(', ')}`,
+      );
+    const found = best.map(({ entry }) => entry).join(', ') || 'none';
+    throw new SnapshotRejected(
+      [`expected one etcd database in it, found ${found}`, ...this.#problems.slice(0, 3)].join('; '),
+    );
+  }
 }

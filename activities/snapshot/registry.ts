@@ -7,6 +7,7 @@ import {
   storedKindOf,
   type RegistryKey,
 } from '../../domain/objects/registry-keys.ts';
+import type { SnapshotSummary } from '../../domain/objects/opened-snapshot.ts';
 import { SnapshotRejected } from '../etcd/scratch.ts';
 import { countKeysAtRevision } from '../etcd/state.ts';
 
@@ -25,14 +26,52 @@ export interface Registry {
   readonly revision: string;
   readonly keys: number;
   readonly kinds: readonly StoredKind[];
+  readonly otherKeys: SnapshotSummary['otherKeys'];
 }
 
 const PAGE_SIZE = 5_000;
 
 /** Lists the keys below a prefix that ends in a slash. */
-export async function* keysBelow(etcd: Etcd3, prefix: string, signal: AbortSignal): AsyncGenerator<string> {
-  const range = { range_end: Buffer.from(`${prefix.slice(0, -1)}0`), keys_only: true, limit: PAGE_SIZE };
-  for (let key = Buffer.from(prefix); ;) {
+export const keysBelow = (etcd: Etcd3, prefix: string, signal: AbortSignal): AsyncGenerator<string> =>
+  keysBetween(etcd, prefix, endOf(prefix), signal);
+
+const endOf = (prefix: string): string => `${prefix.slice(0, -1)}0`;
+
+/** The bookkeeping of the API server and of backups. */
+const ROUTINE_KEYS = ['compact_rev_key', '/zonewright/backup'];
+
+/** Lists the keys that are not below the prefix. */
+export async function* keysOutside(etcd: Etcd3, prefix: string, signal: AbortSignal): AsyncGenerator<string> {
+  for (const keys of [
+    keysBetween(etcd, '\0', prefix, signal),
+    keysBetween(etcd, endOf(prefix), '\0', signal),
+  ])
+    for await (const key of keys) if (!ROUTINE_KEYS.includes(key)) yield key;
+}
+
+/** Counts them by their first folder. */
+async function countKeysOutside(
+  etcd: Etcd3,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<Registry['otherKeys']> {
+  const counts = new Map<string, number>();
+  for await (const key of keysOutside(etcd, prefix, signal)) {
+    const folder = /^\/?[^/]+\//.exec(key)?.[0] ?? '/';
+    counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  }
+  return [...counts].map(([folder, count]) => ({ prefix: folder, count }));
+}
+
+/** @param end etcd reads a zero byte as "no end" */
+async function* keysBetween(
+  etcd: Etcd3,
+  start: string,
+  end: string,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
+  const range = { range_end: Buffer.from(end), keys_only: true, limit: PAGE_SIZE };
+  for (let key = Buffer.from(start); ;) {
     signal.throwIfAborted();
     const { kvs, more } = await etcd.kv.range({ ...range, key }, { deadline: Date.now() + 2 * MINUTE });
     for (const one of kvs) yield one.key.toString();
@@ -83,7 +122,13 @@ export async function readRegistry(etcd: Etcd3, signal: AbortSignal): Promise<Re
     }
     stored.counts.set(parsed.namespace, (stored.counts.get(parsed.namespace) ?? 0) + 1);
   }
-  return { prefix, revision, keys, kinds: [...kinds.values()] };
+  return {
+    prefix,
+    revision,
+    keys,
+    kinds: [...kinds.values()],
+    otherKeys: await countKeysOutside(etcd, prefix, signal),
+  };
 }
 
 /** The version in kubeadm's ConfigMap, or else that of the first node's kubelet. */

@@ -49,7 +49,7 @@ export const sweepQueries = (
   /** Lists the resources of all kinds that an operation or zone has left behind. */
   sweep: asActivity('find leftover resources', async (input: SweepInput): Promise<SweepResult> => {
     const items = await findLeftovers(handlers, input, Context.current().cancellationSignal);
-    const againAfterMs = settings.requestTimeoutMs + settings.consistencyWindowMs;
+    const againAfterMs = settings.sweepPauseMs ?? settings.requestTimeoutMs + settings.consistencyWindowMs;
     return { left: items.map((item) => toRemainingResource(item)), againAfterMs };
   }),
 

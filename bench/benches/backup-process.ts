@@ -23,7 +23,7 @@ export interface BackupTask {
   readonly bucket: string;
   readonly zone: string;
   readonly backup: string;
-  /** Makes it the backup of an attached cluster: read-only, encrypted and without a recovery set. */
+  /** Makes it the backup of an attached cluster: read-only, compressed, encrypted and without a recovery set. */
   readonly snapshotKeyFile?: string;
 }
 
@@ -45,7 +45,7 @@ const readKey = (): Promise<string> => Promise.resolve(apiServer.encryption);
 const mutations = backupMutations(
   access,
   snapshotKeyFile
-    ? { s3, scratch, readOnly: true, snapshotKeyFile }
+    ? { s3, scratch, readOnly: true, compresses: true, snapshotKeyFile }
     : { s3, scratch, apiServer: { path: apiServer.path, readKey } },
   apiServer.access,
 );

@@ -7,20 +7,27 @@ import { isTaskQueuePolled } from '../../connections/pollers.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { AttachedCluster } from '../../domain/attached-cluster.ts';
 import { backupWarnings } from '../../domain/backups/freshness.ts';
-import { DAY } from '../../domain/durations.ts';
+import { DAY, formatDuration } from '../../domain/durations.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
 import { listZoneBackups } from '../../planning/etcd/backups.ts';
 import type { SkippedCheckReporter } from './skipping.ts';
+import { pathToFileURL } from 'node:url';
+import { modulePath } from '../../bin/installation.ts';
+import { otherClusterRemedy, whyOtherCluster, type ExpectedCluster } from '../../domain/etcd/identity.ts';
+import { mayBeServed } from '../../connections/temporal-probe.ts';
+import { withAws } from '../../connections/aws.ts';
+import { readScheduleCopy } from '../schedules/stored-schedules.ts';
+import { latestBackup } from '../../domain/etcd/latest.ts';
 
 const EXPIRY_WARNING_DAYS = 30;
 
 /** Checks etcd's members, the client certificate and the snapshot key. Only the cluster's own machine has them. */
 export async function findClusterAccessIssues(
   context: ZonewrightContext,
-  { name, host }: AttachedCluster,
+  { name, host, uid }: AttachedCluster,
   skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const attachment = readAttachment(context.name, name);
@@ -31,7 +38,7 @@ export async function findClusterAccessIssues(
   const { etcd, snapshotKeyFile } = attachment;
   const failed = (expected: string) => (error: unknown) => [{ path: name, value: reasonOf(error), expected }];
   const issues = await Promise.all([
-    findEtcdIssues(name, etcd).catch(failed('an etcd that accepts the client certificate')),
+    findEtcdIssues({ name, uid }, etcd).catch(failed('an etcd that accepts the client certificate')),
     snapshotKeyFile === undefined
       ? []
       : readSnapshotKeys(snapshotKeyFile).then(() => [], failed('the key of its snapshots')),
@@ -39,9 +46,17 @@ export async function findClusterAccessIssues(
   return issues.flat();
 }
 
-async function findEtcdIssues(path: string, etcd: EtcdConnection): Promise<InputIssue[]> {
+async function findEtcdIssues(cluster: ExpectedCluster, etcd: EtcdConnection): Promise<InputIssue[]> {
+  const path = cluster.name;
   const { expiresAt, unreachable } = await assertEtcdUsable(etcd);
   const issues = unreachable.map((value) => ({ path, value, expected: 'an etcd member that responds' }));
+  // Loaded by path, because `clients/` must not import `workers/`.
+  const { readKubeSystem } = (await import(pathToFileURL(modulePath('workers/inspect-cluster.ts')).href)) as {
+    readKubeSystem: (etcd: EtcdConnection) => Promise<string | undefined>;
+  };
+  const other = whyOtherCluster(cluster, await readKubeSystem(etcd));
+  if (other !== undefined)
+    issues.push({ path, value: other, expected: `the attached cluster; ${otherClusterRemedy(path)}` });
   if (expiresAt.getTime() - Date.now() > EXPIRY_WARNING_DAYS * DAY) return issues;
   const expected = `a certificate with more than ${EXPIRY_WARNING_DAYS} days left; renew it, for example with "kubeadm certs renew"`;
   return [...issues, { path, value: `${etcd.certFile} expires at ${expiresAt.toISOString()}`, expected }];
@@ -50,8 +65,10 @@ async function findEtcdIssues(path: string, etcd: EtcdConnection): Promise<Input
 /** Checks the cluster's Temporal worker, its schedule and the age of its newest proven backup. */
 export async function findClusterBackupIssues(
   context: ZonewrightContext,
-  { name, host, attachedAt }: AttachedCluster,
+  cluster: AttachedCluster,
 ): Promise<InputIssue[]> {
+  if (!(await mayBeServed(context))) return findIssuesWithoutServe(context, cluster);
+  const { name, host, attachedAt } = cluster;
   const client = await connectTemporal(context);
   try {
     const [isPolled, schedule, backups] = await Promise.all([
@@ -69,4 +86,35 @@ export async function findClusterBackupIssues(
   } finally {
     await client.connection.close();
   }
+}
+
+/** A CronJob or cron may take the backups. Their interval is unknown, so only a backup of days ago counts as too old. */
+async function findIssuesWithoutServe(
+  context: ZonewrightContext,
+  { name }: AttachedCluster,
+): Promise<InputIssue[]> {
+  const [schedule, backups] = await Promise.all([
+    withAws(context, (aws) => readScheduleCopy(aws, context.store.bucket, backupScheduleId(name))),
+    listZoneBackups(context, name),
+  ]);
+  if (schedule !== undefined)
+    return [
+      {
+        path: name,
+        value: `nothing runs schedule ${schedule.id}`,
+        expected: '"zonewright serve" running on this machine',
+      },
+    ];
+  const ageMs = Date.now() - Date.parse(latestBackup(backups)?.startedAt ?? '');
+  if (ageMs <= 2 * DAY) return [];
+  const value = Number.isNaN(ageMs)
+    ? 'it has no proven backup'
+    : `its newest proven backup is ${formatDuration(ageMs)} old`;
+  return [
+    {
+      path: name,
+      value,
+      expected: `regular backups, by "zonewright serve" or the CronJob of "zonewright etcd attach ${name} --cron-job"`,
+    },
+  ];
 }

@@ -1,6 +1,6 @@
 /** Selects the context in which a cluster is attached, or makes one that has nothing but a bucket. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import {
   contextFromDocument,
@@ -12,13 +12,9 @@ import {
   useContext,
   type ZonewrightContext,
 } from '../../connections/contexts.ts';
+import { bucketOf, storeContextDocument } from '../../connections/store-options.ts';
+import type { StoreOptions } from '../../domain/attached-cluster.ts';
 import { ClientError } from '../../connections/errors.ts';
-
-export interface StoreOptions {
-  readonly store?: string;
-  readonly storeEndpoint?: string;
-  readonly storeRegion?: string;
-}
 
 export interface AttachContext {
   readonly context: ZonewrightContext;
@@ -26,11 +22,18 @@ export interface AttachContext {
   readonly save: () => void;
 }
 
-export function contextForAttaching(options: StoreOptions): AttachContext {
-  const selected = currentContextName();
+export async function contextForAttaching(options: StoreOptions): Promise<AttachContext> {
+  const current = currentContextName();
+  // A running sandbox is the default context, but another store is not meant for it.
+  const isOtherStore =
+    current === SANDBOX_CONTEXT_NAME &&
+    !process.env['ZONEWRIGHT_CONTEXT'] &&
+    options.store !== undefined &&
+    bucketOf(options.store) !== loadContext().store.bucket;
+  const selected = isOtherStore ? undefined : current;
   const name = selected ?? 'backups';
   const isNew = !contextNames().includes(name) && name !== SANDBOX_CONTEXT_NAME && /^[\w.-]+$/.test(name);
-  const document = isNew ? newDocument(name, options) : undefined;
+  const document = isNew ? await newDocument(name, options) : undefined;
   const context = document ? contextFromDocument(name, document, 'the --store options') : loadContext(name);
   assertSameStore(context, options);
   const save = (): void => {
@@ -44,36 +47,15 @@ export function contextForAttaching(options: StoreOptions): AttachContext {
   return { context, save };
 }
 
-function bucketOf(store: string): string {
-  const [, bucket] = /^(?:s3:\/\/)?([^/:]+)\/?$/.exec(store) ?? [];
-  if (bucket !== undefined) return bucket;
-  throw new ClientError('usage', `Invalid --store "${store}"`, {
-    expectation: 's3://BUCKET, without a folder',
-  });
-}
-
-/** Settings from AWS's variables are written down, because `serve` may run without those. */
-function newDocument(name: string, { store, storeEndpoint, storeRegion }: StoreOptions): object {
-  if (store === undefined)
-    throw new ClientError(
-      'usage',
-      `Cannot tell where to store the backups: there is no context "${name}" yet`,
-      { expectation: '--store s3://BUCKET' },
-    );
-  const {
-    AWS_REGION,
-    AWS_DEFAULT_REGION,
-    AWS_ENDPOINT_URL_S3,
-    AWS_ENDPOINT_URL,
-    AWS_PROFILE: profile,
-  } = process.env;
-  const endpoint = storeEndpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL);
-  const region = storeRegion ?? (AWS_REGION || AWS_DEFAULT_REGION || 'us-east-1');
-  return {
-    aws: { region, ...(endpoint && { endpoint }), ...(profile && { profile }) },
-    store: { bucket: bucketOf(store) },
-    environment: { name },
-  };
+function newDocument(name: string, options: StoreOptions): Promise<object> {
+  if (options.store !== undefined) return storeContextDocument(name, options.store, options);
+  throw new ClientError(
+    'usage',
+    `Cannot tell where to store the backups: there is no context "${name}" yet`,
+    {
+      expectation: '--store s3://BUCKET',
+    },
+  );
 }
 
 function assertSameStore({ name, aws, store }: ZonewrightContext, options: StoreOptions): void {
@@ -81,6 +63,7 @@ function assertSameStore({ name, aws, store }: ZonewrightContext, options: Store
     ['--store', options.store && bucketOf(options.store), store.bucket],
     ['--store-endpoint', options.storeEndpoint, aws.endpoint],
     ['--store-region', options.storeRegion, aws.region],
+    ['--store-cacert', options.storeCacert && resolve(options.storeCacert), aws.caFile],
   ];
   for (const [flag, given, actual] of settings)
     if (given !== undefined && given !== actual)

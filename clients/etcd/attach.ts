@@ -18,11 +18,13 @@ import {
   type AttachedCluster,
   type Attachment,
   type InspectCluster,
+  type StoreOptions,
 } from '../../domain/attached-cluster.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { currentUserIdentity } from '../operations/actor.ts';
-import { contextForAttaching, type StoreOptions } from './attach-context.ts';
+import { contextForAttaching } from './attach-context.ts';
+import { listZoneBackups } from '../../planning/etcd/backups.ts';
 
 export interface AttachOptions extends StoreOptions {
   readonly endpoints?: string;
@@ -55,7 +57,7 @@ export async function attachCluster(
   report: (line: string) => void,
 ): Promise<AttachResult> {
   parse(attachedClusterNameSchema, name, "the cluster's name");
-  const { context, save } = contextForAttaching(options);
+  const { context, save } = await contextForAttaching(options);
   const { bucket } = context.store;
   const attachment = withOptions(
     readAttachment(context.name, name) ?? kubeadmDefaults(context.name, name, options),
@@ -65,7 +67,7 @@ export async function attachCluster(
   const { inspectCluster } = (await import(pathToFileURL(modulePath('workers/inspect-cluster.ts')).href)) as {
     inspectCluster: InspectCluster;
   };
-  const { facts, kubeconfig, warnings } = await inspectCluster(attachment, report);
+  const { facts, members, kubeconfig, warnings } = await inspectCluster(attachment, report);
   const cluster = await storeRecord(context, {
     format: 1,
     name,
@@ -78,13 +80,32 @@ export async function attachCluster(
     snapshotsEncrypted: attachment.snapshotKeyFile !== undefined,
   });
   save();
-  writeAttachment(context.name, name, { ...attachment, kubeconfig });
+  writeAttachment(context.name, name, { ...attachment, members: [...members], kubeconfig });
   return {
     context: context.name,
     bucket,
     cluster,
-    warnings: [...warnings, ...readableSecretsWarnings(cluster, bucket)],
+    warnings: [
+      ...warnings,
+      ...readableSecretsWarnings(cluster, bucket),
+      ...(await readableBackupsWarnings(context, cluster)),
+    ],
   };
+}
+
+async function readableBackupsWarnings(
+  context: ZonewrightContext,
+  { name, snapshotsEncrypted, secretsEncrypted }: AttachedCluster,
+): Promise<string[]> {
+  if (!snapshotsEncrypted || secretsEncrypted) return [];
+  const readable = (await listZoneBackups(context, name)).filter(
+    ({ snapshot }) => snapshot && !snapshot.encryption,
+  );
+  return readable.length === 0
+    ? []
+    : [
+        `${readable.length} earlier backups are not encrypted, and stay readable until retention deletes them; "zonewright etcd backups ${name}" marks them`,
+      ];
 }
 
 function kubeadmDefaults(context: string, name: string, { cacert }: AttachOptions): Attachment {

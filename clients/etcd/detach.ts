@@ -12,6 +12,7 @@ import { backupScheduleId, findZoneSchedules } from '../../domain/schedule-clien
 import { scheduleKey } from '../../domain/schedules.ts';
 import { readClusterRecord } from '../../planning/etcd/attached-clusters.ts';
 import { deleteScheduleCopy } from '../schedules/stored-schedules.ts';
+import { mayBeServed } from '../../connections/temporal-probe.ts';
 
 /** Returns the ids of the deleted schedules. Running it again finishes an interrupted run, or cleans up another machine. */
 export async function detachCluster(
@@ -35,11 +36,15 @@ export async function detachCluster(
   return schedules;
 }
 
-/** Temporal has to be reachable only if the store shows that the cluster has a schedule. */
+/** Temporal has to be reachable only if the store shows a schedule. A stopped `serve` deletes its own when it starts. */
 async function deleteSchedules(context: ZonewrightContext, name: string): Promise<string[]> {
   const copy = await withAws(context, (aws) =>
     readObjectText(aws, context.store.bucket, scheduleKey(backupScheduleId(name))),
   );
+  if (!(await mayBeServed(context))) {
+    await deleteScheduleCopy(context, backupScheduleId(name));
+    return copy === undefined ? [] : [backupScheduleId(name)];
+  }
   const client = await connectTemporal(context).catch((error: Error) =>
     copy === undefined ? undefined : Promise.reject(error),
   );

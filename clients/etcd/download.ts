@@ -2,22 +2,19 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rename, stat, writeFile } from 'node:fs/promises';
-import { S3Client } from '@aws-sdk/client-s3';
-import { awsClientConfig, withAws } from '../../connections/aws.ts';
+import type { S3Client } from '@aws-sdk/client-s3';
+import { withAws } from '../../connections/aws.ts';
 import { downloadBackup, type SnapshotDownload } from '../../connections/backups/download.ts';
-import { withS3Fallbacks } from '../../connections/backups/s3-fallbacks.ts';
-import { loadContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
+import type { StoreOptions } from '../../domain/attached-cluster.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
-import { chooseBackup, findZoneOfBackups, listBackups } from '../../planning/etcd/backups.ts';
+import { findZoneOfBackups, chooseBackupToRead } from '../../planning/etcd/backups.ts';
 import { readAttachment } from '../../connections/attachments.ts';
+import { contextOfStoreOptions } from '../../connections/store-options.ts';
 
-export interface DownloadOptions {
+export interface DownloadOptions extends StoreOptions {
   readonly keyFile?: string | undefined;
-  readonly store?: string;
-  readonly storeEndpoint?: string;
 }
 
 interface DownloadRequest extends DownloadOptions {
@@ -35,67 +32,38 @@ export interface DownloadedBackup {
   readonly bytes: number;
   /** The version of the etcd that the snapshot was taken from. */
   readonly etcdVersion: string;
+  /** Names the backups that the user may need more than the one that `latest` stands for. */
+  readonly warnings: readonly string[];
 }
 
 /** @throws {ClientError} if the file exists, or the backup does not */
 export async function downloadBackupToFile(request: DownloadRequest): Promise<DownloadedBackup> {
-  const { name, file, store, storeEndpoint } = request;
+  const { name, selector, file } = request;
   if (existsSync(file))
     throw new ClientError('usage', `Cannot write "${file}": it already exists`, {
       expectation: 'the path of a new file',
     });
-  if (store !== undefined) return saveWithoutContext(store, request);
-  if (storeEndpoint !== undefined)
-    throw new ClientError('usage', 'Cannot use --store-endpoint without --store');
-  const context = loadContext();
-  const zone = isAttachedClusterName(name) ? name : await findZoneOfBackups(name, context);
+  const context = await contextOfStoreOptions(request);
+  const zone = await findZoneOfBackups(name, context);
   const keyFile = request.keyFile ?? readAttachment(context.name, zone)?.snapshotKeyFile;
-  return withAws(context, ({ s3 }) => save(s3, context.store.bucket, { ...request, name: zone, keyFile }));
-}
-
-async function saveWithoutContext(store: string, request: DownloadRequest): Promise<DownloadedBackup> {
-  const { storeEndpoint: endpoint } = request;
-  const bucket = /^s3:\/\/([^/]+)\/?$/.exec(store)?.[1];
-  if (bucket === undefined)
-    throw new ClientError('usage', `Cannot use --store "${store}"`, { expectation: 's3://BUCKET' });
-  if (endpoint !== undefined && !/^https?:\/\/./.test(endpoint))
-    throw new ClientError('usage', `Cannot use --store-endpoint "${endpoint}"`, {
-      expectation: 'a URL that begins with http:// or https://',
-    });
-  const region = process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION'] || 'us-east-1';
-  const config = awsClientConfig({ aws: { region, ...(endpoint && { endpoint }) } });
-  const s3 = withS3Fallbacks(
-    new S3Client({ ...config, forcePathStyle: endpoint !== undefined, followRegionRedirects: true }),
-  );
-  try {
-    return await save(s3, bucket, request);
-  } catch (cause) {
-    if (cause instanceof ClientError || cause instanceof ZonewrightError) throw cause;
-    throw new ClientError('usage', `Cannot read "${store}" in region "${region}"`, { cause });
-  } finally {
-    s3.destroy();
-  }
-}
-
-async function save(
-  s3: S3Client,
-  bucket: string,
-  { name: zone, selector, file, keyFile }: DownloadRequest,
-): Promise<DownloadedBackup> {
-  const {
-    backup,
-    state,
-    snapshot: record,
-  } = chooseBackup(await listBackups({ s3 }, bucket, zone), selector, zone, {
-    isFit: (one) => one.state === 'proven',
-    what: 'proven backup',
-  });
+  const { backup: found, warnings } = await chooseBackupToRead(context, zone, selector);
+  const { backup, state, snapshot: record } = found;
   if (record === undefined)
     throw new ClientError('refused', `Cannot download backup "${backup}": it is ${state}`, {
       expectation: 'a backup with a snapshot',
     });
-  await downloadAtomically(s3, { bucket, record, file, keyFile });
-  return { zone, backup, state, file, bytes: (await stat(file)).size, etcdVersion: record.source.version };
+  await withAws(context, ({ s3 }) =>
+    downloadAtomically(s3, { bucket: context.store.bucket, record, file, keyFile }),
+  );
+  return {
+    zone,
+    backup,
+    state,
+    file,
+    bytes: (await stat(file)).size,
+    etcdVersion: record.source.version,
+    warnings,
+  };
 }
 
 /** The file gets its name only after it has been verified. */

@@ -199,6 +199,8 @@ export interface OperationInputs {
     readonly keepWeekly?: number | undefined;
     /** Set the zone's retention rule: the number of monthly backups to keep. */
     readonly keepMonthly?: number | undefined;
+    /** Fail, but keep the backup, if it is only partly proven or the cluster has lost much content. */
+    readonly strict?: boolean | undefined;
   };
   readonly ProveBackup: {
     /** The name of the zone, e.g. `zone03`. */
@@ -1234,6 +1236,12 @@ export interface OperationResults {
     /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
     readonly removed: readonly string[];
     readonly notRemoved?: string;
+    /** The number of expired backups that Object Lock still protects. */
+    readonly locked?: number;
+    /** Present if the cluster has lost much of its content. It names the backup that is kept. */
+    readonly contentLoss?: string;
+    /** Why the outside monitor was not told about this backup. */
+    readonly notPinged?: string;
     /** The replica bucket that the backup was copied to. Absent if the context has none. */
     readonly replica?: string;
   };
@@ -1256,12 +1264,22 @@ export interface OperationResults {
       readonly sha256: string;
       readonly bytes: number;
     };
-    /** The etcd version used for the restore. */
+    /** The etcd version used for the restore. Releases before 0.5.0 wrote the version of the source. */
     readonly etcd: string;
     readonly startedAt: string;
     readonly endedAt: string;
     /** Why the proof read no canary Secret. It is not a check that was "not compared", because `latest` would then skip the backups of a zone whose API server is down. */
     readonly secretNotRead?: string;
+    /** Absent if the snapshot could not be restored, and in the proofs of releases before 0.5.0. */
+    readonly contents?: {
+      readonly objects: number;
+      /** The objects in namespaces whose names do not begin with `kube-`. */
+      readonly applicationObjects: number;
+      /** The names of the namespaces. If they do not all fit into a Temporal payload, those with the most objects. */
+      readonly namespaces: readonly string[];
+      /** The number of namespaces that did not fit. */
+      readonly unlisted?: number;
+    };
   };
   readonly MaintainEtcd: {
     readonly zone: string;

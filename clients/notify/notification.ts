@@ -21,6 +21,8 @@ export interface Notification {
   /** One-sentence summary. */
   readonly text: string;
   readonly zone?: string;
+  /** Set on a `failed` event that concerns backups, but no single operation. */
+  readonly about?: 'backups';
   readonly operation?: Omit<OperationSummary, 'said'>;
   /** URL of the operation in the Temporal UI. */
   readonly link?: string;

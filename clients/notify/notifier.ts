@@ -8,7 +8,7 @@ import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-s
 import { truncate } from '../../domain/text/truncate.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import { parseStoredJsonText, skipUnreadable } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { checkTaskQueues, type QueueStatus } from '../operations/queues.ts';
@@ -28,8 +28,15 @@ import { sendNotification } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
 import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
 import { listMonitoredClusters } from '../zones/monitored.ts';
+import { BackupMonitor } from '../schedules/backup-monitor.ts';
+import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
+import { readRetention } from '../../domain/etcd/retention-record.ts';
+import { backupStoreOf } from '../../planning/etcd/backups.ts';
+import { contentLossText, lossPinsOf } from '../../domain/etcd/content-loss.ts';
 
 const POLL_MS = 5_000;
+/** A shorter failure of the zone store or Temporal is not reported. */
+const OUTAGE_MS = MINUTE;
 /** Limit for listing operations. It is higher than any environment is expected to reach. */
 const MAX_OPERATIONS = 10_000;
 /** Maximum length of a notification's text, so that it is readable on a phone. */
@@ -47,34 +54,53 @@ export class Notifier {
   #queues: readonly DetectedEvent[] = [];
   readonly #warnedAt = new Map<string, number>();
   #queuesAt = -Infinity;
+  #backups: readonly DetectedEvent[] = [];
+  #failingSince: number | undefined;
+  readonly #monitor: BackupMonitor;
 
   constructor(options: NotifierOptions) {
     this.#options = options;
+    this.#monitor = new BackupMonitor(options.session.context.store.bucket);
   }
 
   /** Polls until `signal` is aborted, and returns after the current poll has finished. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.poll().catch(async (error: unknown) => {
-        this.#options.log(`cannot poll for operation events: ${reasonOf(error)}`);
-        if (areCredentialsBad(error)) await this.#reportCredentials(error);
-      });
+      await this.pollOrReport();
       await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
-  /** Reports once an hour, and past the outbox, which is out of reach without credentials. */
-  async #reportCredentials(error: unknown): Promise<void> {
-    const text = `The AWS credentials do not work, so backups and repairs may have stopped: ${reasonOf(error)}`;
+  /** Polls once, and reports a failure that has lasted, or one of the credentials. Never rejects. */
+  async pollOrReport(now: number = Date.now()): Promise<void> {
+    try {
+      await this.poll(now);
+      this.#failingSince = undefined;
+    } catch (error) {
+      this.#options.log(`cannot poll for operation events: ${reasonOf(error)}`);
+      this.#failingSince ??= now;
+      if (areCredentialsBad(error) || now - this.#failingSince >= OUTAGE_MS)
+        await this.#reportOutage(error, now);
+    }
+  }
+
+  /** Reports once an hour, and past the outbox, which is in the zone store. */
+  async #reportOutage(error: unknown, now: number): Promise<void> {
+    const what = areCredentialsBad(error)
+      ? 'The AWS credentials do not work'
+      : isTemporalUnavailable(error)
+        ? 'Temporal does not answer'
+        : `The bucket "${this.#outboxLocation.bucket}" cannot be used`;
+    const text = `${what}, so backups and repairs may have stopped: ${reasonOf(error)}`;
     const notification = await this.#notificationOf(
       { key: '', event: 'failed', text },
-      new Date().toISOString(),
+      new Date(now).toISOString(),
     );
     for (const receiver of this.#options.receivers) {
-      if (!receiver.events.includes('failed') || Date.now() - (this.#warnedAt.get(receiver.name) ?? 0) < HOUR)
+      if (!receiver.events.includes('failed') || now - (this.#warnedAt.get(receiver.name) ?? 0) < HOUR)
         continue;
       if (await this.#deliver({ key: '', receiver, notification, attempts: 1 }))
-        this.#warnedAt.set(receiver.name, Date.now());
+        this.#warnedAt.set(receiver.name, now);
     }
   }
 
@@ -109,8 +135,16 @@ export class Notifier {
         this.#options.log(`cannot check the task queues: ${reasonOf(error)}`);
         return this.#queues;
       });
+      this.#backups = await this.#backupEvents(now).catch((error: unknown) => {
+        this.#options.log(`cannot check the backups: ${reasonOf(error)}`);
+        return this.#backups;
+      });
     }
-    return [...operations.flatMap((one) => operationEvent(one, began) ?? []), ...this.#queues];
+    return [
+      ...operations.flatMap((one) => operationEvent(one, began) ?? []),
+      ...this.#queues,
+      ...this.#backups,
+    ];
   }
 
   async #unserved(): Promise<DetectedEvent[]> {
@@ -120,6 +154,23 @@ export class Notifier {
     );
     const zones = clusters.map(({ zone }) => zone);
     return (await checkTaskQueues(session.client, zones)).flatMap((one) => queueEvent(one) ?? []);
+  }
+
+  /** Overdue backups, and backups that are kept because a cluster has lost much of its content. */
+  async #backupEvents(now: number): Promise<DetectedEvent[]> {
+    const { aws } = this.#options;
+    const { bucket } = this.#outboxLocation;
+    const common = { event: 'failed', about: 'backups' } as const;
+    await this.#monitor.refresh(aws, now);
+    const events: DetectedEvent[] = this.#monitor
+      .overdue(now)
+      .map((one) => ({ ...common, ...one, key: `overdue ${one.zone ?? ''}` }));
+    for (const { zone } of await listMonitoredClusters(aws, bucket, () => {})) {
+      const retention = await skipUnreadable(readRetention(backupStoreOf(aws, bucket), zone), () => {});
+      for (const pin of retention ? lossPinsOf(retention) : [])
+        events.push({ ...common, zone, key: `content loss ${pin.backup}`, text: contentLossText(zone, pin) });
+    }
+    return events;
   }
 
   async #notificationOf({ key: _key, ...detected }: DetectedEvent, at: string): Promise<Notification> {
@@ -192,7 +243,7 @@ export class Notifier {
 /** An event derived from Temporal's current state. The outbox tracks whether it has been reported. */
 export interface DetectedEvent extends Pick<
   Notification,
-  'text' | 'zone' | 'question' | 'operation' | 'queue'
+  'text' | 'about' | 'zone' | 'question' | 'operation' | 'queue'
 > {
   /** Identifies the event for as long as it lasts. */
   readonly key: string;

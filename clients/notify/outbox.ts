@@ -96,9 +96,9 @@ export function claimDueDeliveries(
 }
 
 /** Whether a receiver's filters match a notification. Successful scheduled operations are routine and never match. */
-function subscribesTo(
+export function subscribesTo(
   { events, zones, clusters, types }: NotificationReceiver,
-  { event, zone = '', operation }: Notification,
+  { event, zone, operation, about }: Notification,
 ): boolean {
   // An automatic restore loses writes, so receivers of failures learn about it even if it succeeds.
   const isLoss =
@@ -106,7 +106,12 @@ function subscribesTo(
   if (event === 'test' || !(events.includes(event) || (isLoss && events.includes('failed')))) return false;
   if (event === 'done' && operation?.actor?.startsWith('schedule:') === true) return false;
   const names = [...(zones ?? []), ...(clusters ?? [])];
-  return (names.length === 0 || names.includes(zone)) && (types?.includes(operation?.type ?? '') ?? true);
+  const isOfAllZones = about === 'backups' && zone === undefined;
+  const type = about === 'backups' ? 'EtcdBackupRestore' : operation?.type;
+  return (
+    (names.length === 0 || isOfAllZones || names.includes(zone ?? '')) &&
+    (types?.includes(type ?? '') ?? true)
+  );
 }
 
 function isQuiet({ quietHours }: NotificationReceiver, now: number): boolean {

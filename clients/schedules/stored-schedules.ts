@@ -1,8 +1,8 @@
 /** Copies of schedules in the zone store. `zone adopt` recreates schedules from them if Temporal has lost its state. */
-import { withAws } from '../../connections/aws.ts';
+import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
-import { scheduleKey, type StoredSchedule } from '../../domain/schedules.ts';
+import { deleteObject, writeObjectText, readDocument } from '../../connections/zone-store.ts';
+import { scheduleKey, type StoredSchedule, storedScheduleSchema } from '../../domain/schedules.ts';
 
 export const saveScheduleCopy = (context: ZonewrightContext, schedule: StoredSchedule): Promise<void> =>
   withAws(context, (aws) =>
@@ -11,3 +11,10 @@ export const saveScheduleCopy = (context: ZonewrightContext, schedule: StoredSch
 
 export const deleteScheduleCopy = (context: ZonewrightContext, id: string): Promise<void> =>
   withAws(context, (aws) => deleteObject(aws, context.store.bucket, scheduleKey(id)));
+
+export const readScheduleCopy = (
+  aws: Pick<AwsClients, 's3'>,
+  bucket: string,
+  id: string,
+): Promise<StoredSchedule | undefined> =>
+  readDocument(aws, { bucket, key: scheduleKey(id) }, storedScheduleSchema, 'schedule');

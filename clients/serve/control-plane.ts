@@ -12,7 +12,13 @@ import { setUpTemporalNamespace } from '../setup/temporal.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { assertAddressesFree, listenOn } from './addresses.ts';
 import { dataFolder } from './data-folder.ts';
-import { checkHealth, createCredentialsCheck, createHealthServer, type HealthReport } from './health.ts';
+import {
+  checkHealth,
+  createCredentialsCheck,
+  createHealthServer,
+  type HealthReport,
+  createBackupsCheck,
+} from './health.ts';
 import {
   auxiliaryProcesses,
   embeddedTemporalProcess,
@@ -22,7 +28,8 @@ import {
 } from './processes.ts';
 import { SupervisedProcess } from './supervised-process.ts';
 import { programForDatabase } from './temporal-program.ts';
-import { superviseClusterWorkers } from './cluster-workers.ts';
+import { keepAttachedSchedules } from '../schedules/attached-schedules.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
 
 /** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
 const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
@@ -66,7 +73,7 @@ async function serveUntilSignalled(settings: ServeSettings, { log, onReady }: Se
   const signalled = waitForShutdownSignal();
   try {
     const started = controlPlane.start().then(() => onReady(healthUrl));
-    await Promise.race([signalled, started.then(() => signalled)]);
+    await Promise.race([signalled, started.then(() => controlPlane.runLoops())]);
   } finally {
     server.close();
     server.closeAllConnections();
@@ -80,8 +87,10 @@ class ControlPlane {
   readonly #stopping = new AbortController();
   readonly #essential: readonly SupervisedProcess[];
   readonly #auxiliary: readonly SupervisedProcess[];
-  readonly #clusters = new Map<string, SupervisedProcess>();
   readonly #checkCredentials: () => Promise<HealthReport['credentials']>;
+  readonly #checkBackups: () => Promise<HealthReport['overdueBackups']>;
+  /** The work in this process. It ends when the control plane stops, and rejects if it cannot go on. */
+  #loops: Promise<unknown> | undefined;
   #temporal: SupervisedProcess | undefined;
   #client: Client | undefined;
 
@@ -89,18 +98,18 @@ class ControlPlane {
     this.#settings = settings;
     this.#log = log;
     this.#checkCredentials = createCredentialsCheck(settings.context);
+    this.#checkBackups = createBackupsCheck(settings.context);
     this.#essential = essentialProcesses(settings).map((one) => new SupervisedProcess(one, log));
     this.#auxiliary = auxiliaryProcesses(settings).map((one) => new SupervisedProcess(one, log));
   }
 
   async health(): Promise<HealthReport> {
+    const [credentials, overdueBackups] = await Promise.all([this.#checkCredentials(), this.#checkBackups()]);
     return checkHealth(
       this.#client,
-      () =>
-        [this.#temporal ?? [], this.#essential, this.#auxiliary, ...this.#clusters.values()]
-          .flat()
-          .map(({ status }) => status),
-      await this.#checkCredentials(),
+      () => [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status),
+      credentials,
+      overdueBackups,
     );
   }
 
@@ -108,19 +117,29 @@ class ControlPlane {
     if (this.#settings.context.temporal.embedded) await this.#startTemporal();
     await this.#setUpNamespace();
     this.#stopping.signal.throwIfAborted();
-    void superviseClusterWorkers(this.#clusters, this.#settings.context, this.#log, this.#stopping.signal);
     await Promise.all(this.#essential.map((one) => one.start()));
     this.#stopping.signal.throwIfAborted();
     // A failure is logged and shown by the health endpoint, and the process is restarted.
     for (const one of this.#auxiliary) one.start().catch(() => {});
   }
 
+  runLoops(): Promise<unknown> {
+    const [{ context }, { signal }] = [this.#settings, this.#stopping];
+    this.#loops = Promise.all([
+      keepAttachedSchedules(context, this.#log, signal),
+      isBackupOnlyContext(context) &&
+        import('./monitoring.ts').then(({ runMonitoring }) =>
+          runMonitoring(this.#settings, this.#log, signal),
+        ),
+    ]);
+    return this.#loops;
+  }
+
   async stop(): Promise<void> {
     this.#log('stopping');
     this.#stopping.abort();
-    await Promise.all(
-      [...this.#auxiliary, ...this.#essential, ...this.#clusters.values()].map((one) => one.stop()),
-    );
+    await Promise.all([...this.#auxiliary, ...this.#essential].map((one) => one.stop()));
+    await this.#loops?.catch(() => undefined);
     await this.#client?.connection.close();
     await this.#temporal?.stop();
   }

@@ -9,16 +9,18 @@ import type { ProcessStatus } from './supervised-process.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 import { listObjects } from '../../connections/zone-store.ts';
 import { ATTACHED_CLUSTERS_PREFIX } from '../../domain/attached-cluster.ts';
+import { BackupMonitor, type OverdueBackup } from '../schedules/backup-monitor.ts';
 
 const TIMEOUT_MS = 3_000;
 
 export interface HealthReport {
-  /** True if Temporal answers, every process is ready and the AWS credentials are not rejected. */
+  /** True if Temporal answers, every process is ready, the AWS credentials are not rejected and no backup is overdue. */
   readonly healthy: boolean;
   readonly temporal: 'reachable' | 'unreachable';
   /** `unknown` if AWS does not answer. */
   readonly credentials: 'valid' | 'rejected' | 'unknown';
   readonly processes: readonly ProcessStatus[];
+  readonly overdueBackups: readonly OverdueBackup[];
 }
 
 /** @param client undefined until `serve` has connected to Temporal */
@@ -26,14 +28,20 @@ export async function checkHealth(
   client: Client | undefined,
   statuses: () => readonly ProcessStatus[],
   credentials: HealthReport['credentials'] = 'unknown',
+  overdueBackups: readonly OverdueBackup[] = [],
 ): Promise<HealthReport> {
   const reachable = client !== undefined && (await answers(client));
   const processes = statuses();
   return {
-    healthy: reachable && credentials !== 'rejected' && processes.every(({ state }) => state === 'ready'),
+    healthy:
+      reachable &&
+      credentials !== 'rejected' &&
+      processes.every(({ state }) => state === 'ready') &&
+      overdueBackups.length === 0,
     temporal: reachable ? 'reachable' : 'unreachable',
     credentials,
     processes,
+    overdueBackups,
   };
 }
 
@@ -56,6 +64,24 @@ export function createCredentialsCheck(
     if (last === undefined || performance.now() - last.at >= everyMs)
       last = { at: performance.now(), found: check() };
     return Promise.race([last.found, sleep(TIMEOUT_MS, 'unknown' as const, { ref: false })]);
+  };
+}
+
+/** Returns a check that reads the zone store at most once in `everyMs`, and does not wait long for it. */
+export function createBackupsCheck(
+  context: ZonewrightContext,
+  everyMs = 30_000,
+): () => Promise<OverdueBackup[]> {
+  const monitor = new BackupMonitor(context.store.bucket);
+  let last: { readonly at: number; readonly read: Promise<void> } | undefined;
+  return async () => {
+    if (last === undefined || performance.now() - last.at >= everyMs)
+      last = {
+        at: performance.now(),
+        read: withServerAws(context, (aws) => monitor.refresh(aws)).catch(() => undefined),
+      };
+    await Promise.race([last.read, sleep(TIMEOUT_MS, undefined, { ref: false })]);
+    return monitor.overdue();
   };
 }
 

@@ -5,6 +5,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { acceptsConnections, parseAddress, type ListenAddress } from './addresses.ts';
 import { dataFolder } from './data-folder.ts';
 import type { ProcessDefinition } from './supervised-process.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
 
 export interface ServeSettings {
   readonly context: ZonewrightContext;
@@ -56,8 +57,27 @@ function environmentFor({ name }: ZonewrightContext, keepSlackSecrets = false): 
   return { ...Object.fromEntries(inherited), ZONEWRIGHT_CONTEXT: name };
 }
 
-/** @param program the path of the `temporal` CLI */
-export function embeddedTemporalProcess(context: ZonewrightContext, program: string): ProcessDefinition {
+const databaseFlags = ({ name }: ZonewrightContext): string[] => [
+  `--db-filename=${join(dataFolder(name), 'temporal.db')}`,
+  '--sqlite-pragma=journal_mode=wal',
+  // A step that Temporal has acknowledged must survive a power failure, or its undo would be lost.
+  '--sqlite-pragma=synchronous=full',
+];
+
+/** These trade speed for memory. A context without zones runs on a control-plane node, where memory is scarce. */
+const SMALL_GO_HEAP = { GOGC: '25' };
+const SMALL_NODE_HEAP = ['--optimize-for-size'];
+const SMALL_MALLOC = { MALLOC_ARENA_MAX: '2' };
+
+/**
+ * @param program the path of the `temporal` CLI
+ * @param database `memory` for a server whose state ends with it
+ */
+export function embeddedTemporalProcess(
+  context: ZonewrightContext,
+  program: string,
+  database: 'file' | 'memory' = 'file',
+): ProcessDefinition {
   const frontend = parseAddress(temporalAddress(context));
   const uiAddress = temporalUiAddress(context);
   const ui = uiAddress && parseAddress(uiAddress);
@@ -71,13 +91,10 @@ export function embeddedTemporalProcess(context: ZonewrightContext, program: str
       `--port=${frontend.port}`,
       ...(ui === undefined ? ['--headless'] : [`--ui-ip=${ui.host}`, `--ui-port=${ui.port}`]),
       '--log-level=error',
-      `--db-filename=${join(dataFolder(context.name), 'temporal.db')}`,
-      '--sqlite-pragma=journal_mode=wal',
-      // A step that Temporal has acknowledged must survive a power failure, or its undo would be lost.
-      '--sqlite-pragma=synchronous=full',
+      ...(database === 'file' ? databaseFlags(context) : []),
       ...DYNAMIC_CONFIG.map((setting) => `--dynamic-config-value=${setting}`),
     ],
-    env: environmentFor(context),
+    env: { ...(isBackupOnlyContext(context) && SMALL_GO_HEAP), ...environmentFor(context) },
     ready: () => acceptsConnections(frontend),
   };
 }
@@ -91,8 +108,15 @@ export function essentialProcesses({ context, workerMetrics }: ServeSettings): P
   const worker = {
     name: 'worker',
     // `serve` runs one release at a time, so its version must become the current one after a downgrade too.
-    command: node('workers/main.ts', '--take-over', `--metrics=${workerMetrics}`),
-    env,
+    command: [
+      process.execPath,
+      ...(isBackupOnlyContext(context) ? SMALL_NODE_HEAP : []),
+      modulePath('workers/main.ts'),
+      '--take-over',
+      '--attached',
+      `--metrics=${workerMetrics}`,
+    ],
+    env: isBackupOnlyContext(context) ? { ...SMALL_MALLOC, ...env } : env,
     ready: /worker ready/,
   };
   const proxy = {
@@ -112,10 +136,17 @@ export function auxiliaryProcesses({
   slack,
 }: ServeSettings): ProcessDefinition[] {
   const env = environmentFor(context);
-  const processes: ProcessDefinition[] = [
-    { name: 'metrics', command: cli('metrics', 'serve', `--listen=${metrics}`), env, ready: /^metrics of / },
-  ];
-  if (notifyFile !== undefined)
+  const processes: ProcessDefinition[] = [];
+  // Without zones, `serve` runs these two in its own process: see `monitoring.ts`.
+  const hasZones = !isBackupOnlyContext(context);
+  if (hasZones)
+    processes.push({
+      name: 'metrics',
+      command: cli('metrics', 'serve', `--listen=${metrics}`),
+      env,
+      ready: /^metrics of /,
+    });
+  if (hasZones && notifyFile !== undefined)
     processes.push({
       name: 'notify',
       command: cli('notify', 'serve', `--file=${notifyFile}`),
@@ -132,10 +163,3 @@ export function auxiliaryProcesses({
     });
   return processes;
 }
-
-export const clusterWorkerProcess = (context: ZonewrightContext, cluster: string): ProcessDefinition => ({
-  name: `cluster-${cluster}`,
-  command: cli('worker', `--cluster=${cluster}`),
-  env: environmentFor(context),
-  ready: /worker ready/,
-});

@@ -1,11 +1,15 @@
 /** Renders the systemd unit that runs `zonewright serve`. */
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
-import { modulePath } from '../../bin/installation.ts';
+import { existsSync, readFileSync } from 'node:fs';
+import { parseEnv } from 'node:util';
+import { modulePath, CODE_ROOT } from '../../bin/installation.ts';
 import { configHome } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { dataFolder } from './data-folder.ts';
 import type { ServeSettings } from './processes.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
 
 /** The variables that are copied into the unit. Every user can read a unit, so none of them may hold a secret. */
 const COPIED_VARIABLES = [
@@ -13,6 +17,20 @@ const COPIED_VARIABLES = [
   'AWS_PROFILE',
   'AWS_CONFIG_FILE',
   'AWS_SHARED_CREDENTIALS_FILE',
+  'AWS_REGION',
+  'AWS_DEFAULT_REGION',
+  'AWS_CA_BUNDLE',
+  'AWS_ROLE_ARN',
+  'AWS_WEB_IDENTITY_TOKEN_FILE',
+  'AWS_EC2_METADATA_DISABLED',
+  'NODE_EXTRA_CA_CERTS',
+  'SSL_CERT_DIR',
+  'SSL_CERT_FILE',
+  'TMPDIR',
+  'ZONEWRIGHT_ETCD',
+  'ZONEWRIGHT_ETCDUTL',
+  'ZONEWRIGHT_NODE',
+  'ZONEWRIGHT_TEMPORAL',
   'XDG_CACHE_HOME',
   'ZONEWRIGHT_CACHE',
   'ZONEWRIGHT_DEBIAN_MIRROR',
@@ -22,6 +40,49 @@ const COPIED_VARIABLES = [
   'SLACK_APP_TOKEN_FILE',
   'SLACK_SIGNING_SECRET_FILE',
 ];
+
+/** Variables that are copied unless their URL has a user or a password. */
+const URL_VARIABLES = /^((https?|all|no)_proxy|AWS_ENDPOINT_URL(_\w+)?)$/i;
+/** Variables that can affect `serve`. The unit sets the excepted ones itself, or they concern only the CLI. */
+const RELEVANT_VARIABLES = /^(AWS|OTEL|SLACK|ZONEWRIGHT)_|^NODE_(OPTIONS|TLS_|USE_)/;
+const REPLACED_VARIABLES = ['ZONEWRIGHT_ACTOR', 'ZONEWRIGHT_CONTEXT', 'ZONEWRIGHT_HOME', 'ZONEWRIGHT_NOTIFY'];
+
+const isCopied = (name: string): boolean =>
+  COPIED_VARIABLES.includes(name) || (URL_VARIABLES.test(name) && !process.env[name]?.includes('@'));
+const setVariables = (): string[] =>
+  Object.keys(process.env)
+    .filter((name) => process.env[name])
+    .toSorted();
+const environmentFile = ({ context }: Pick<ServeSettings, 'context'>): string =>
+  join(dataFolder(context.name), 'serve.env');
+
+/** Warns of each variable of this shell that `serve` would use, but that neither the unit nor its environment file sets. */
+export function droppedVariableWarnings(settings: ServeSettings): string[] {
+  const file = environmentFile(settings);
+  const inFile = existsSync(file) ? parseEnv(readFileSync(file, 'utf8')) : {};
+  return setVariables()
+    .filter((name) => RELEVANT_VARIABLES.test(name) || URL_VARIABLES.test(name))
+    .filter((name) => !isCopied(name) && !REPLACED_VARIABLES.includes(name) && !(name in inFile))
+    .map((name) => `the unit leaves out ${name}, because every user can read a unit; set it in "${file}"`);
+}
+
+/** A Node in the cache may be deleted. The launcher then obtains it again. */
+function cliCommand(): string[] {
+  const launcher = [CODE_ROOT, join(CODE_ROOT, '..')]
+    .map((root) => join(root, 'clients/cli/zonewright'))
+    .find((path) => existsSync(path));
+  return launcher !== undefined && process.execPath.startsWith(`${cacheRoot()}/`)
+    ? [launcher]
+    : [process.execPath, modulePath('clients/cli/main.ts')];
+}
+
+/** Without zones, `serve` usually runs beside etcd. Restoring a namespace needs most of this memory. */
+const LIMITS_BESIDE_ETCD = `# etcd and the kubelet come first.
+CPUWeight=20
+IOWeight=20
+MemoryMax=2G
+OOMScoreAdjust=500
+`;
 
 const escapeSpecifiers = (text: string): string => text.replaceAll('%', '%%');
 /** Quotes a word as systemd.syntax(7) describes. Its escapes include those of JSON. */
@@ -45,8 +106,7 @@ export function renderSystemdUnit({
   notifyFile,
 }: ServeSettings): string {
   const command = [
-    process.execPath,
-    modulePath('clients/cli/main.ts'),
+    ...cliCommand(),
     'serve',
     `--health=${health}`,
     `--metrics=${metrics}`,
@@ -56,7 +116,9 @@ export function renderSystemdUnit({
   const variables = [
     `ZONEWRIGHT_HOME=${resolve(configHome())}`,
     `ZONEWRIGHT_CONTEXT=${context.name}`,
-    ...COPIED_VARIABLES.flatMap((name) => (process.env[name] ? [`${name}=${process.env[name]}`] : [])),
+    ...setVariables()
+      .filter(isCopied)
+      .map((name) => `${name}=${process.env[name]}`),
   ];
   return `[Unit]
 Description=zonewright control plane (${context.name})
@@ -67,8 +129,8 @@ After=network-online.target
 User=${userInfo().username}
 WorkingDirectory=${unquotedPath(process.cwd())}
 ${variables.map((variable) => `Environment=${quote(variable)}`).join('\n')}
-# Optional, for secrets such as SLACK_BOT_TOKEN.
-EnvironmentFile=-${unquotedPath(join(dataFolder(context.name), 'serve.env'))}
+# Optional, for secrets such as AWS_SECRET_ACCESS_KEY or SLACK_BOT_TOKEN.
+EnvironmentFile=-${unquotedPath(environmentFile({ context }))}
 ExecStart=${command.map((word) => quote(word).replaceAll('$', () => '$$')).join(' ')}
 Restart=always
 RestartSec=5
@@ -78,7 +140,7 @@ TimeoutStopSec=60
 # serve restarts a process that ran out of memory.
 OOMPolicy=continue
 NoNewPrivileges=yes
-
+${isBackupOnlyContext(context) ? LIMITS_BESIDE_ETCD : ''}
 [Install]
 WantedBy=multi-user.target
 `;

@@ -214,7 +214,7 @@ export interface Documents {
   /** `etcd download`: the backup, and the file that has its plain snapshot. */
   'downloaded-backup/1': DownloadedBackup;
   /** `etcd attach`: the cluster's record in the zone store. */
-  'attached-cluster/1': AttachResult;
+  'attached-cluster/1': AttachResult & { readonly cronJob?: string };
   /** `etcd detach`: the cluster, and the ids of its deleted schedules. */
   'detached-cluster/1': { readonly name: string; readonly deletedSchedules: readonly string[] };
   /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */

@@ -6,12 +6,17 @@ import { addAbortSignal, type Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
-import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
+import { plainSnapshotBytes, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { decryptIfEncrypted, DecryptionFailed, NoMatchingKey } from './age.ts';
 import { readSnapshotKeys } from './snapshot-keys.ts';
+import { ByteReader } from './byte-reader.ts';
+import { decompressStream } from './zstd.ts';
 
 /** A snapshot object in the zone store, with its expected size and checksum. */
-export type StoredSnapshot = Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'encryption'>;
+export type StoredSnapshot = Pick<
+  SnapshotRecord,
+  'key' | 'versionId' | 'bytes' | 'sha256' | 'encryption' | 'compression'
+>;
 
 export interface SnapshotDownload {
   readonly bucket: string;
@@ -25,7 +30,7 @@ export interface SnapshotDownload {
 
 /** The size and checksum of the object as it is stored. */
 export interface FetchedSnapshot extends Pick<StoredSnapshot, 'bytes' | 'sha256'> {
-  /** The damage that stopped decryption. The file is then incomplete. */
+  /** The damage that stopped decryption or decompression. The file is then incomplete. */
   readonly undecryptable?: string;
 }
 
@@ -51,7 +56,7 @@ export async function downloadBackup(
   } catch (error) {
     await rm(file, { force: true });
     throw isDiskFull(error)
-      ? refuse(`the disk of "${file}" is full; ${record.bytes} bytes are needed`)
+      ? refuse(`the disk of "${file}" is full; ${plainSnapshotBytes(record)} bytes are needed`)
       : error;
   }
 }
@@ -76,26 +81,53 @@ export async function fetchSnapshot(
   if (body === undefined) return undefined;
   const hash = createHash('sha256');
   let bytes = 0;
-  const unread = async function* (): AsyncGenerator<Buffer> {
-    for await (const chunk of body.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+  // One reader for the whole object, so that the rest can be hashed while a read ahead is still pending.
+  const hashed = (async function* (): AsyncGenerator<Buffer> {
+    for await (const chunk of body as AsyncIterable<Buffer>) {
       hash.update(chunk);
       bytes += chunk.length;
       onBytes?.(bytes);
       yield chunk;
     }
-  };
+  })();
+  const reader = new ByteReader(hashed);
   try {
-    await pipeline(decryptIfEncrypted(unread(), keys), createWriteStream(file, { mode: 0o600 }), { signal });
+    const decrypted = decryptIfEncrypted(reader.take(), keys);
+    const plain = record.compression ? decompressed(decrypted, record.compression.bytes) : decrypted;
+    await pipeline(plain, createWriteStream(file, { mode: 0o600 }), { signal });
     return { sha256: hash.digest('hex'), bytes };
   } catch (error) {
-    if (!(error instanceof DecryptionFailed)) throw error;
+    if (!(error instanceof DecryptionFailed || error instanceof DecompressionFailed)) throw error;
     // Only the checksum of the whole object tells a wrong key from a damaged header.
-    for await (const _ of unread());
+    // If the download itself has failed, this throws its error.
+    for await (const _ of reader.take());
     const sha256 = hash.digest('hex');
     if (error instanceof NoMatchingKey && sha256 === record.sha256) throw wrongKey(download);
     return { sha256, bytes, undecryptable: error.message };
   } finally {
     body.destroy();
+  }
+}
+
+class DecompressionFailed extends Error {}
+
+/** Stops at the recorded size, so that a changed object cannot fill the disk. */
+async function* decompressed(
+  source: AsyncIterable<Uint8Array>,
+  expectedBytes: number,
+): AsyncGenerator<Buffer> {
+  const chunks = decompressStream(source);
+  for (let bytes = 0; ;) {
+    const { done, value } = await chunks.next().catch((cause: Error) => {
+      throw cause instanceof DecryptionFailed
+        ? cause
+        : new DecompressionFailed(`it cannot be decompressed: ${cause.message}`);
+    });
+    if (done) return;
+    bytes += value.length;
+    if (bytes > expectedBytes)
+      throw new DecompressionFailed(`it unpacks to more than the recorded ${expectedBytes} bytes`);
+    yield value;
   }
 }
 

@@ -11,8 +11,10 @@ import {
   type GetObjectCommandInput,
 } from '@aws-sdk/client-s3';
 import type { HttpRequest } from '@smithy/types';
+import { addBucketFolders } from './bucket-folder.ts';
 
 export function withS3Fallbacks(s3: S3Client): S3Client {
+  addBucketFolders(s3);
   addChecksumFallback(s3);
   addVersionListFallback(s3);
   addVersionIdFallback(s3);

@@ -10,6 +10,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { deleteUnlessLocked } from './object-lock.ts';
 
 interface Probe {
   readonly Bucket: string;
@@ -31,7 +32,10 @@ export async function assertStoreUsable(s3: S3Client, bucket: string): Promise<v
   const listing = { Bucket: bucket, Prefix: probe.Key };
   const versions = new Set<string | undefined>();
   const remove = async (): Promise<void> => {
-    for (const VersionId of versions) await s3.send(new DeleteObjectCommand({ ...probe, VersionId }));
+    let isLocked = false;
+    for (const VersionId of versions)
+      if (!(await deleteUnlessLocked(s3, { ...probe, VersionId }))) isLocked = true;
+    if (isLocked) await s3.send(new DeleteObjectCommand(probe));
   };
   try {
     await checkConditionalWrites(s3, probe, versions);
@@ -86,10 +90,8 @@ async function checkLatestVersionStays(
   versions: Set<string | undefined>,
 ): Promise<void> {
   const [first, latest = first] = versions;
-  if (first !== latest) {
-    await s3.send(new DeleteObjectCommand({ ...probe, VersionId: first }));
+  if (first !== latest && (await deleteUnlessLocked(s3, { ...probe, VersionId: first })))
     versions.delete(first);
-  }
   const { Body } = await s3
     .send(new GetObjectCommand({ ...probe, VersionId: latest }))
     .catch((error: Error) => {

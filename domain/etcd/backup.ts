@@ -6,6 +6,7 @@
  *     zones/<zone>/backups/<backup>/snapshot.json            the successful attempt, and the source's state at that time
  *     zones/<zone>/backups/<backup>/recovery.json            the recovery set: see `recovery-set.ts`
  *     zones/<zone>/backups/<backup>/proofs/<proof>.json      the result of a restore into a scratch etcd
+ *     zones/<zone>/backups/<backup>/rolled-back              only if Object Lock kept a rollback from deleting the backup
  *     zones/<zone>/backups/retention.json                    retention rules and pins
  *
  * The zone's Temporal worker writes only the snapshots. Fields are added, never repurposed.
@@ -35,6 +36,7 @@ export const backupKeys = (folder: string) =>
     snapshot: (attempt: string) => `${folder}${attempt}/snapshot.db`,
     record: `${folder}snapshot.json`,
     recoverySet: `${folder}recovery.json`,
+    rolledBack: `${folder}rolled-back`,
     proofs: `${folder}proofs/`,
     proof: (proof: string) => `${folder}proofs/${proof}.json`,
   }) as const;
@@ -58,12 +60,19 @@ export const backupStartRecordSchema = backupOriginSchema.extend({
   actor: z.string(),
   reason: z.string().default(''),
   startedAt: z.iso.datetime(),
+  /** The backup holds the state that a restore was about to replace. */
+  safety: z.literal(true).optional(),
+  /** The backup was taken without `serve`, so nothing resumes it if its command is killed. */
+  oneShot: z.literal(true).optional(),
 });
 export type BackupStartRecord = z.output<typeof backupStartRecordSchema>;
 
 /** etcd's hash of all keys up to a revision. It changes with the compaction revision. */
 const stateHash = z.object({ hash: z.string(), compactRevision: z.string() });
 export type EtcdStateHash = z.output<typeof stateHash>;
+
+/** Stands in a record that has a `sample` instead. Older releases report it as "not compared". */
+export const HASH_NOT_TAKEN: EtcdStateHash = { hash: '', compactRevision: '-2' };
 
 /** The Secret that each backup writes through the zone's API server, and that its proof reads back. */
 export const CANARY_SECRET = { namespace: 'kube-system', name: 'zonewright-backup-canary' } as const;
@@ -74,7 +83,8 @@ export type Canary = z.output<typeof canarySchema>;
 
 /** The state of the source etcd at the time of the snapshot, and the S3 object's metadata. */
 export const snapshotRecordSchema = z.object({
-  format: z.literal(1),
+  /** 2 if the object is compressed. An older release would take such a snapshot for damaged, and delete it. */
+  format: z.literal([1, 2]),
   backup: z.string().min(1),
   attempt: z.string().min(1),
   key: z.string().min(1),
@@ -86,6 +96,12 @@ export const snapshotRecordSchema = z.object({
   partsSha256: z.string(),
   /** Present if the object is encrypted. The size and checksums describe the encrypted object. */
   encryption: z.object({ format: z.literal('age'), keyId: z.string() }).optional(),
+  /** Present if the snapshot was compressed before it was encrypted. `bytes` is the size of the plain snapshot. */
+  compression: z.object({ format: z.literal('zstd'), bytes: z.number().int().positive() }).optional(),
+  /** The UID of the `kube-system` namespace, if etcd holds it unencrypted. */
+  clusterUid: z.string().optional(),
+  /** Why the backup is at best partly proven, such as a lost quorum. */
+  caveats: z.array(z.string()).optional(),
   /** The backup wrote nothing to its source, so it has neither a nonce nor a canary. */
   readOnly: z.literal(true).optional(),
   /** A marker key written just before the snapshot; absent if an etcd alarm blocked the write. */
@@ -102,14 +118,34 @@ export const snapshotRecordSchema = z.object({
   keys: z.string(),
   /** The hash at `revision`. It is taken after the snapshot began, so it is at least as compacted as the snapshot. */
   hash: stateHash,
+  /** The SHA-256 of some keys and values at `revision`. It replaces `hash` if the database is large. */
+  sample: z.string().optional(),
   /** The source's revision after the snapshot began. The snapshot cannot contain a later one. */
   lastRevision: z.string(),
   source: z.object({ member: z.string(), memberId: z.string(), clusterId: z.string(), version: z.string() }),
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),
 });
-declareStoredFormat(snapshotRecordSchema, { migrations: [{ from: 1, migrate: withSingleHash }] });
+declareStoredFormat(snapshotRecordSchema, { newest: 2, migrations: [{ from: 1, migrate: withSingleHash }] });
 export type SnapshotRecord = z.output<typeof snapshotRecordSchema>;
+
+/** The size of the file that etcdutl restores. */
+export const plainSnapshotBytes = ({
+  bytes,
+  compression,
+}: Pick<SnapshotRecord, 'bytes' | 'compression'>): number => compression?.bytes ?? bytes;
+
+/** What a backup holds. The counts leave out the kinds that come and go by themselves, such as Pods and Events. */
+const contentsSchema = z.object({
+  objects: z.number(),
+  /** The objects in namespaces whose names do not begin with `kube-`. */
+  applicationObjects: z.number(),
+  /** The names of the namespaces. If they do not all fit into a Temporal payload, those with the most objects. */
+  namespaces: z.array(z.string()),
+  /** The number of namespaces that did not fit. */
+  unlisted: z.number().optional(),
+});
+export type BackupContents = z.output<typeof contentsSchema>;
 
 const proofCheck = z.object({
   check: z.string(),
@@ -133,7 +169,9 @@ export const proofRecordSchema = z.object({
   secretNotRead: z.string().optional(),
   /** The S3 object that was downloaded for the restore. */
   object: z.object({ key: z.string(), versionId: z.string(), sha256: z.string(), bytes: z.number() }),
-  /** The etcd version used for the restore. */
+  /** Absent if the snapshot could not be restored, and in the proofs of releases before 0.5.0. */
+  contents: contentsSchema.optional(),
+  /** The etcd version used for the restore. Releases before 0.5.0 wrote the version of the source. */
   etcd: z.string(),
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),

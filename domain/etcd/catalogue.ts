@@ -8,6 +8,7 @@ import {
   backupFolderOfKey,
   proofRecordSchema,
   snapshotRecordSchema,
+  type BackupContents,
   type BackupStartRecord,
   type ProofRecord,
   type SnapshotRecord,
@@ -30,7 +31,8 @@ export interface BackupStore {
 }
 
 /**
- * `under way`: no snapshot yet. `abandoned`: no snapshot, and none will come. `unproven`: this snapshot has no proof.
+ * `under way`: no snapshot yet. `abandoned`: no snapshot and none will come, or rolled back.
+ * `unproven`: this snapshot has no proof.
  * `proven`, `partly proven` (no check failed, but some could not run) and `damaged`: the result of the latest proof.
  * `unreadable`: one of its documents is malformed or has a newer format.
  */
@@ -56,6 +58,13 @@ export interface Backup {
   /** One error for each document that cannot be read. */
   readonly unreadable?: readonly string[];
 }
+
+/** What a backup holds, if one of its proofs has listed that. */
+export const contentsOf = ({
+  proofs = [],
+}: {
+  readonly proofs?: readonly Pick<ProofRecord, 'contents'>[];
+}): BackupContents | undefined => proofs.find(({ contents }) => contents !== undefined)?.contents;
 
 /** A backup without a snapshot counts as abandoned after this time, which exceeds the operation's timeouts. */
 export const ABANDONED_AFTER_MS = 24 * 3_600_000;
@@ -92,6 +101,7 @@ interface Folder extends BackupDates {
   readonly claim: BackupStartRecord | undefined;
   readonly snapshot: SnapshotRecord | undefined;
   readonly hasRecoverySet: boolean;
+  readonly isRolledBack: boolean;
   readonly proofs: readonly StoredProof[];
   readonly unreadable: readonly string[];
 }
@@ -118,7 +128,14 @@ async function readFolder(
   ]);
   const storedAt = Math.min(...inside.map(({ modifiedAt }) => modifiedAt.getTime()));
   const hasRecoverySet = has(keys.recoverySet);
-  return { backup, folder, claim, snapshot, hasRecoverySet, proofs: proofs.flat(), storedAt, unreadable };
+  const found = {
+    claim,
+    snapshot,
+    hasRecoverySet,
+    isRolledBack: has(keys.rolledBack),
+    proofs: proofs.flat(),
+  };
+  return { backup, folder, ...found, storedAt, unreadable };
 }
 
 function backupOf(documents: Folder, startedAt: string, now: number): Backup {
@@ -131,7 +148,7 @@ function backupOf(documents: Folder, startedAt: string, now: number): Backup {
   };
   if (unreadable.length > 0)
     return { backup, folder, state: 'unreadable', startedAt, ...found, unreadable: unreadable.toSorted() };
-  const state = stateOf(folder, found, now - Date.parse(startedAt));
+  const state = documents.isRolledBack ? 'abandoned' : stateOf(folder, found, now - Date.parse(startedAt));
   return { backup, folder, state, startedAt, ...found };
 }
 

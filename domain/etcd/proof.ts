@@ -8,6 +8,8 @@ export interface RestoredState {
   readonly nonce: { readonly value: string; readonly revision: string } | undefined;
   readonly keys: string | { readonly because: string };
   readonly hash: EtcdStateHash | { readonly because: string };
+  /** Present if the record has a sample. */
+  readonly sample?: string | { readonly because: string } | undefined;
 }
 
 /** The canary Secret as an API server on the restored etcd returned it, or why it could not. */
@@ -55,16 +57,25 @@ function canaryCheck(written: Canary, found: RestoredCanary): ProofCheck {
   return compared(check, describe(found), describe(written));
 }
 
-function stateChecks(record: SnapshotRecord, { revision, nonce, keys, hash }: RestoredState): ProofCheck[] {
+function stateChecks(
+  record: SnapshotRecord,
+  { revision, nonce, keys, hash, sample }: RestoredState,
+): ProofCheck[] {
   return [
     revisionCheck(revision, record.revision, record.lastRevision),
+    ...(record.caveats ?? []).map((caveat) => uncompared('source', caveat)),
     ...(record.readOnly ? corruptionChecks(record) : [nonceCheck(record, nonce)]),
     typeof keys === 'string'
       ? compared(`keys at revision ${record.revision}`, keys, record.keys)
       : uncompared('keys', keys.because),
-    hashCheck(record, hash),
+    sample === undefined ? hashCheck(record, hash) : sampleCheck(record, sample),
   ];
 }
+
+const sampleCheck = (record: SnapshotRecord, sample: NonNullable<RestoredState['sample']>): ProofCheck =>
+  typeof sample === 'string'
+    ? compared(`sample at revision ${record.revision}`, sample, record.sample ?? '')
+    : uncompared('sample', sample.because);
 
 /**
  * A read-only backup needs no nonce: its revision comes from a linearizable read, and the hash at that revision ties the

@@ -22,6 +22,17 @@ export const retentionRecordSchema = z.object({
   pins: z.record(z.string(), pinSchema).default({}),
   /** Backups whose removal has begun. */
   removing: z.array(z.string()).default([]),
+  /** How far the backups have been checked for a loss of content: see `content-loss.ts`. */
+  contentCheck: z
+    .object({
+      /** The start time of the newest backup that was checked. */
+      upTo: z.string(),
+      /** `at` is the start time of the first backup after the loss; `foundAfter` names the backup that reports it. */
+      lastLoss: z
+        .object({ at: z.string(), reason: z.string(), backup: z.string(), foundAfter: z.string() })
+        .optional(),
+    })
+    .optional(),
 });
 export type RetentionRecord = z.output<typeof retentionRecordSchema>;
 

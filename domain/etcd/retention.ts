@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import { DAY } from '../durations.ts';
 import { CLOCK_TOLERANCE_MS } from './backup-times.ts';
-import { latestBackupFirst, type BackupState } from './catalogue.ts';
+import type { ProofRecord } from './backup.ts';
+import { contentsOf, latestBackupFirst, type BackupState } from './catalogue.ts';
 
 const count = z.number().int().min(0).max(10_000);
 
@@ -55,17 +56,21 @@ export interface RetentionCandidate {
   /** ISO 8601, UTC. */
   readonly startedAt: string;
   /** Tells apart the zones that had the same name. Without it, the backup counts as one of the latest zone. */
-  readonly claim?: { readonly zoneCreatedAt: string };
+  readonly claim?: { readonly zoneCreatedAt: string; readonly oneShot?: true | undefined };
+  readonly proofs?: readonly Pick<ProofRecord, 'contents'>[];
 }
 
-/** States of backups that are not known to be damaged. */
-const UNDAMAGED: readonly BackupState[] = ['proven', 'partly proven', 'unproven'];
+/** The rules are applied to each of these sets, so that no backup displaces a better one. */
+const TIERS: readonly (readonly BackupState[])[] = [
+  ['proven'],
+  ['proven', 'partly proven'],
+  ['proven', 'partly proven', 'unproven'],
+];
 
 /**
  * Decides which backups to remove. Pinned, running and unreadable backups and the newest proven one are always kept.
- * Abandoned ones are always removed. The rules are applied twice: to the proven backups, and to all that are not known
- * to be damaged. An unproven backup therefore never displaces a proven one. Nor does a zone displace the backups of an
- * earlier zone with its name.
+ * Abandoned ones are always removed. An unproven or partly proven backup never displaces a proven one. Nor does a zone
+ * displace the backups of an earlier zone with its name.
  *
  * @param now milliseconds since the epoch. A backup with a later date is kept, and displaces no other.
  */
@@ -76,7 +81,8 @@ export function planRetention(
 ): RetentionPlan {
   const latestFirst = candidates.toSorted(latestBackupFirst);
   const isFuture = ({ startedAt }: RetentionCandidate) => Date.parse(startedAt) > now + CLOCK_TOLERANCE_MS;
-  const counted = latestFirst.filter((one) => !isFuture(one));
+  const current = latestFirst.filter((one) => !isFuture(one));
+  const counted = current.filter((one) => !isInterrupted(one, current));
   const reasons = new Map<string, Set<string>>(latestFirst.map(({ backup }) => [backup, new Set()]));
   const keep = ({ backup }: RetentionCandidate, because: string) => reasons.get(backup)?.add(because);
   const proven = counted.filter(({ state }) => state === 'proven');
@@ -89,6 +95,7 @@ export function planRetention(
   for (const one of latestFirst) {
     const pin = pins[one.backup];
     if (pin !== undefined) keep(one, `pinned by ${pin.actor}`);
+    if (isInterrupted(one, current)) continue;
     if (one === newest) keep(one, 'newest proven');
     if (one.state === 'under way' || one.state === 'unreadable') keep(one, one.state);
     const isLater =
@@ -102,13 +109,18 @@ export function planRetention(
   for (const rule of Object.keys(rules).filter((name) => !(name in retentionSchema.shape)))
     for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
   const latestZone = counted.find(({ claim }) => claim)?.claim?.zoneCreatedAt;
-  for (const ofZone of Map.groupBy(counted, ({ claim }) => claim?.zoneCreatedAt ?? latestZone).values())
-    for (const states of [['proven'], UNDAMAGED])
+  for (const ofZone of Map.groupBy(counted, ({ claim }) => claim?.zoneCreatedAt ?? latestZone).values()) {
+    const provenOfZone = ofZone.filter(({ state }) => state === 'proven');
+    if (provenOfZone[0] && provenOfZone[0] !== newest)
+      keep(provenOfZone[0], 'newest proven of an earlier cluster');
+    keepDeletedNamespaces(provenOfZone, keep);
+    for (const states of TIERS)
       keepByRules(
         ofZone.filter(({ state }) => states.includes(state)),
         rules,
         keep,
       );
+  }
   const kept = latestFirst.map(({ backup }) => ({ backup, because: [...(reasons.get(backup) ?? [])] }));
   return {
     keep: kept.filter(({ because }) => because.length > 0),
@@ -117,6 +129,37 @@ export function planRetention(
       .map(({ backup }) => backup)
       .toReversed(),
   };
+}
+
+const millisecondsBetween = (earlier: RetentionCandidate, later: RetentionCandidate): number =>
+  Date.parse(later.startedAt) - Date.parse(earlier.startedAt);
+
+/** True for what a killed one-shot command has left, once a backup of the following day is proven. */
+const isInterrupted = (one: RetentionCandidate, all: readonly RetentionCandidate[]): boolean =>
+  one.claim?.oneShot === true &&
+  (one.state === 'under way' || one.state === 'unproven') &&
+  all.some((other) => {
+    const later = millisecondsBetween(one, other);
+    const isSameCluster = other.claim === undefined || other.claim.zoneCreatedAt === one.claim?.zoneCreatedAt;
+    return other.state === 'proven' && isSameCluster && later > 0 && later < DAY;
+  });
+
+/** A few backups in a row would otherwise displace the last copy of a deleted namespace within minutes. */
+function keepDeletedNamespaces(
+  latestFirst: readonly RetentionCandidate[],
+  keep: (one: RetentionCandidate, because: string) => void,
+): void {
+  const seen = new Set<string>();
+  let next: RetentionCandidate | undefined;
+  for (const one of latestFirst) {
+    const { namespaces, unlisted } = contentsOf(one) ?? {};
+    if (namespaces === undefined || unlisted !== undefined) continue;
+    const gone = namespaces.find((name) => !seen.has(name));
+    if (gone !== undefined && next !== undefined && millisecondsBetween(next, latestFirst[0] ?? next) < DAY)
+      keep(one, `last with namespace ${gone}`);
+    for (const name of namespaces) seen.add(name);
+    next = one;
+  }
 }
 
 function keepByRules(

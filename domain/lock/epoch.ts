@@ -2,11 +2,13 @@
  * The epoch of a zone's lock. `zone adopt`, which takes a zone over after Temporal has lost its data, starts a new
  * epoch. Operations from an earlier epoch can no longer change the zone.
  */
+import { isAttachedClusterName } from '../attached-cluster.ts';
 
 const ADOPTION = 'AdoptZone';
 
 interface EpochRequest {
   readonly type: string;
+  readonly zone?: string;
   /** When the operation requested the lock, ISO 8601. */
   readonly askedAt: string;
   readonly startedAt?: string | undefined;
@@ -27,6 +29,13 @@ interface ZoneOwnership {
 export const isAdoptZoneRequest = ({ type }: Pick<EpochRequest, 'type'>): boolean => type === ADOPTION;
 
 /**
+ * Whether a request takes the lock over from another Temporal namespace without `zone adopt`. That holds for an attached
+ * cluster, whose restore may run on a temporary Temporal. An operation that loses the lock this way is fenced.
+ */
+export const takesLockOver = ({ type, zone = '' }: Pick<EpochRequest, 'type' | 'zone'>): boolean =>
+  type === 'RestoreObjects' && isAttachedClusterName(zone);
+
+/**
  * Why a lock request does not belong to the zone's current epoch; `undefined` if it does.
  *
  * @param namespace the id of the Temporal namespace in which the operation runs
@@ -36,7 +45,7 @@ export function staleEpochReason(
   request: EpochRequest,
   namespace: string,
 ): string | undefined {
-  if (isAdoptZoneRequest(request)) return undefined;
+  if (isAdoptZoneRequest(request) || takesLockOver(request)) return undefined;
   if (zone.namespace !== undefined && zone.namespace !== namespace)
     return `another Temporal namespace manages it; if that namespace is permanently gone, "zonewright zone adopt ${zone.zone}" takes the zone over`;
   if (zone.adopted !== undefined && (request.startedAt ?? request.askedAt) < zone.adopted)

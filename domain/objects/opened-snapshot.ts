@@ -1,12 +1,12 @@
 /** What `etcd open` asks of `workers/open-snapshot.ts`, and what it learns about a snapshot. */
+import type { StoreOptions } from '../attached-cluster.ts';
 import type { ClusterObject } from './object.ts';
 import type { ObjectList } from './summary.ts';
 
-export interface SnapshotRequest {
+export interface SnapshotRequest extends StoreOptions {
   /** A path or an S3 URL; with `zone`, the name of a backup. */
   readonly snapshot: string;
   readonly zone?: string;
-  readonly storeEndpoint?: string;
   readonly keyFile?: string;
   readonly encryptionConfig?: string;
   readonly kubernetesVersion?: string;
@@ -23,6 +23,8 @@ export interface SnapshotSummary {
   readonly kubernetesVersion?: string;
   /** `namespace` is absent for cluster-scoped objects. */
   readonly objects: readonly { readonly namespace?: string; readonly kind: string; readonly count: number }[];
+  /** The keys outside the API server's prefix, such as those of OpenShift's own API servers. */
+  readonly otherKeys: readonly { readonly prefix: string; readonly count: number }[];
 }
 
 /** Objects of one kind that cannot be read for the same reason. */

@@ -9,7 +9,10 @@ import type { AttachedCluster } from '../attached-cluster.ts';
 
 export interface ObjectSource {
   readonly folder: string;
-  readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'encryption'>;
+  readonly snapshot: Pick<
+    SnapshotRecord,
+    'key' | 'versionId' | 'bytes' | 'sha256' | 'encryption' | 'compression'
+  >;
   /** True unless the backup was taken of this very zone. An earlier zone with the same name is another zone. */
   readonly isOtherZone: boolean;
   /** Set for an attached cluster, whose Temporal worker already has the keys. */
@@ -64,10 +67,10 @@ export function requireAttachedObjectSource(
       'InvalidInput',
       `Cannot restore objects from backup "${backup}" into cluster "${name}": it is ${state}, expected a proven backup`,
     );
-  const { key, versionId, bytes, sha256, encryption } = snapshot;
+  const { key, versionId, bytes, sha256, encryption, compression } = snapshot;
   return {
     folder,
-    snapshot: { key, versionId, bytes, sha256, encryption },
+    snapshot: { key, versionId, bytes, sha256, encryption, compression },
     isOtherZone: claim.zoneCreatedAt !== attachedAt,
     attached: true,
   };

@@ -20,12 +20,19 @@ export const etcdOperations = {
       keepDaily: short.keep('daily'),
       keepWeekly: short.keep('weekly'),
       keepMonthly: short.keep('monthly'),
+      strict: short.flag(
+        'Fail, but keep the backup, if it is only partly proven or the cluster has lost much content.',
+      ),
     }),
 
     input: zoneOperationInput.extend({
       limitMs: timeLimitMsSchema.default(4 * HOUR),
       /** Set if `zone` names an attached cluster. */
       attached: z.literal(true).optional(),
+      /** Fail, but keep the backup, if it is only partly proven or the cluster has lost much content. */
+      strict: z.literal(true).optional(),
+      /** Set if the workflow runs on a temporary Temporal, which nothing restarts. */
+      oneShot: z.literal(true).optional(),
       ...deprecatedBackupFields,
     }),
   },

@@ -17,6 +17,7 @@ import {
 } from '../services/state/secret-versions.ts';
 import { parseStoredJsonText } from '../store/formats.ts';
 import type { ZoneManifest } from '../zone/state/manifest.ts';
+import { latestBackup } from '../etcd/latest.ts';
 
 /** How the client or the activity reads the zone store. */
 export interface RecoveryStore extends BackupStore {
@@ -74,9 +75,7 @@ export const refuseBackup = (backup: string, why: string): ZonewrightError =>
   new ZonewrightError('InvalidInput', `Cannot build a zone from backup "${backup}": ${why}`);
 
 function requireProvenBackup(backups: readonly Backup[], zone: string, name: string | undefined): Backup {
-  const found = backups.find(({ backup, state }) =>
-    name === undefined ? state === 'proven' : backup === name,
-  );
+  const found = name === undefined ? latestBackup(backups) : backups.find(({ backup }) => backup === name);
   if (found === undefined)
     throw new ZonewrightError(
       'InvalidInput',

@@ -33,7 +33,15 @@ export async function findAttachedCluster(
 }
 
 /** Lists the clusters that are attached now, by name. Without `onUnreadable`, an unreadable record fails the listing. */
-export async function listAttachedClusters(
+export const listAttachedClusters = async (
+  aws: S3,
+  bucket: string,
+  onUnreadable?: OnUnreadable,
+): Promise<AttachedCluster[]> =>
+  (await listClusterRecords(aws, bucket, onUnreadable)).filter(({ state }) => state === 'attached');
+
+/** Like `listAttachedClusters`, with the detached ones. */
+export async function listClusterRecords(
   aws: S3,
   bucket: string,
   onUnreadable?: OnUnreadable,
@@ -43,5 +51,5 @@ export async function listAttachedClusters(
   const records = await Promise.all(
     names.map((name) => skipUnreadable(readClusterRecord(aws, bucket, name), onUnreadable)),
   );
-  return records.flatMap((record) => (record?.state === 'attached' ? [record] : []));
+  return records.flatMap((record) => record ?? []);
 }

@@ -9,10 +9,20 @@ import {
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
+import {
+  listObjects,
+  readTextWithEtag,
+  writeTextIfUnchanged,
+  listFolders,
+} from '../../connections/zone-store.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { readClusterRecord } from './attached-clusters.ts';
+import { latestBackup, latestBackupWarnings } from '../../domain/etcd/latest.ts';
+import { lossPinsOf } from '../../domain/etcd/content-loss.ts';
+import { skipUnreadable } from '../../domain/store/formats.ts';
+import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
+import { isBackupOnlyContext } from '../../domain/context.ts';
 
 /** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
@@ -24,7 +34,7 @@ export const listZoneBackups = (context: ZonewrightContext, zone: string): Promi
 
 /**
  * Resolves a zone's name or domain, or the name of a cluster that is or was attached.
- * A zone whose backups were imported has no manifest, and is found by those backups.
+ * A zone or cluster of which only the backups were imported or copied is found by those.
  *
  * @throws {ClientError} if the zone has neither
  */
@@ -33,10 +43,14 @@ export async function findZoneOfBackups(name: string, context: ZonewrightContext
   try {
     return (await findZone(name, context)).zone;
   } catch (error) {
-    const isZoneName = zoneNameSchema.safeParse(name).success;
-    if (error instanceof ClientError && isZoneName && (await listZoneBackups(context, name)).length > 0)
-      return name;
-    throw error;
+    if (!(error instanceof ClientError)) throw error;
+    const isName = zoneNameSchema.safeParse(name).success || isAttachedClusterName(name);
+    if (isName && (await listZoneBackups(context, name)).length > 0) return name;
+    if (!isBackupOnlyContext(context)) throw error;
+    const names = await withAws(context, (aws) => listFolders(aws, context.store.bucket, 'zones/'));
+    throw new ClientError('usage', `Cannot find backups of "${name}" in "${context.store.bucket}"`, {
+      expectation: names.length > 0 ? `one of ${names.join(', ')}` : 'a bucket and folder that hold backups',
+    });
   }
 }
 
@@ -92,4 +106,34 @@ export function chooseBackup<B extends Pick<Backup, 'backup'>>(
   throw new ClientError('usage', `Cannot tell which backup of zone "${zone}" is "${name}": ${problem}`, {
     expectation: `"${LATEST_BACKUP_ALIAS}" or a name that "${listedBy ?? `zonewright etcd backups ${zone}`}" shows`,
   });
+}
+
+export interface BackupToRead {
+  readonly backup: Backup;
+  /** All backups of the zone, latest first. */
+  readonly all: readonly Backup[];
+  /** Names the backups that the user may need more than the one that `latest` stands for. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Selects the backup to restore, download or open.
+ *
+ * @param orElse selects a backup for `latest` if none is fully proven
+ * @throws {ClientError} if no backup or more than one matches
+ */
+export async function chooseBackupToRead(
+  context: ZonewrightContext,
+  zone: string,
+  name: string,
+  orElse: (backup: Backup) => boolean = () => false,
+): Promise<BackupToRead> {
+  const all = await listZoneBackups(context, zone);
+  const latest = latestBackup(all);
+  const isFit = latest === undefined ? orElse : (one: Backup): boolean => one === latest;
+  const backup = chooseBackup(all, name, zone, { isFit, what: 'proven backup' });
+  if (name !== LATEST_BACKUP_ALIAS) return { backup, all, warnings: [] };
+  // An unreadable retention record must not stop a restore.
+  const retention = await skipUnreadable(readZoneBackupRetention(context, zone), () => {});
+  return { backup, all, warnings: latestBackupWarnings(backup, all, retention ? lossPinsOf(retention) : []) };
 }

@@ -11,7 +11,7 @@ import {
   type RecoverySource,
   type RecoverySourceName,
 } from '../../domain/recovery/source.ts';
-import { backupStoreOf, chooseBackup, LATEST_BACKUP_ALIAS, listBackups } from './backups.ts';
+import { backupStoreOf, LATEST_BACKUP_ALIAS, chooseBackupToRead } from './backups.ts';
 
 /** @param name its `backup` can also be a unique part of a name, or `latest` */
 export const findRecoverySource = (
@@ -20,10 +20,7 @@ export const findRecoverySource = (
 ): Promise<RecoverySource> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;
-    const { backup } = chooseBackup(await listBackups(aws, bucket, name.zone), selector, name.zone, {
-      isFit: ({ state }) => state === 'proven',
-      what: 'proven backup',
-    });
+    const { backup } = (await chooseBackupToRead(context, name.zone, selector)).backup;
     const recoverySet = (folder: string) =>
       readDocument(aws, { bucket, key: recoverySetKey(folder) }, recoverySetSchema, 'recovery set');
     return readRecoverySource(

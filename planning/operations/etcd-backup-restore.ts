@@ -25,6 +25,7 @@ export async function prepare(
     keepDaily,
     keepWeekly,
     keepMonthly,
+    strict,
   }: ParsedShortInput<'EtcdBackupRestore'>,
   { cadence }: PlanningOptions,
 ): Promise<OperationRequest<'EtcdBackupRestore'>> {
@@ -71,7 +72,13 @@ export async function prepare(
     ...(notices.length === 0 ? {} : { takesAway: notices.join('\n') }),
     // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
     hash: JSON.stringify(next.rules),
-    input: { environment, bucket: context.store.bucket, zone, ...(cluster && { attached: true }) },
+    input: {
+      environment,
+      bucket: context.store.bucket,
+      zone,
+      ...(cluster && { attached: true }),
+      ...(strict && { strict }),
+    },
     ...(hasNewRules
       ? {
           provide: async () =>
@@ -115,6 +122,9 @@ function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
     ...missingFromRecoverySet.map((key) => `warning: the recovery set lacks "${key}"`),
     ...(result.replica === undefined ? [] : [`copied to the replica "${result.replica}"`]),
     ...removed.map((one) => `removed ${one}`),
+    ...(result.contentLoss === undefined ? [] : [`warning: ${result.contentLoss}`]),
+    ...(result.notPinged === undefined ? [] : [`warning: ${result.notPinged}`]),
+    ...(result.locked === undefined ? [] : [`Object Lock still protects ${result.locked} expired backups`]),
     ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),
   ].join('\n');
 }

@@ -10,7 +10,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
+import { chooseBackupToRead } from '../etcd/backups.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { describeControlPlane } from '../account/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
@@ -29,9 +29,7 @@ export async function prepare(
   const { zone, environment } = manifest;
   // "latest" selects only a backup that passed every check of its test restore. Users can name a backup for which
   // some checks were skipped ("partly proven"), and the plan then warns about it.
-  const isFit = ({ state }: Backup): boolean => state === 'proven';
-  const what = 'proven backup';
-  const backup = chooseBackup(await listZoneBackups(context, zone), wanted, zone, { isFit, what });
+  const { backup, warnings } = await chooseBackupToRead(context, zone, wanted);
   if (!isProven(backup)) {
     const message = `Cannot restore zone "${zone}" from backup "${backup.backup}": it is ${backup.state}`;
     const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
@@ -49,7 +47,10 @@ export async function prepare(
     type: 'EtcdRestore',
     id: `restore-${zone}`,
     question: `Restore etcd of ${plan.domain} from ${plan.backup}?`,
-    plan: planText(plan, backup, await servicesLines(context, manifest, backup)),
+    plan: planText(plan, backup, [
+      ...warnings.map((warning) => `warning   ${warning}`),
+      ...(await servicesLines(context, manifest, backup)),
+    ]),
     destroys: [
       `everything that was written to etcd after ${backup.startedAt}, and the pods that are not in the backup`,
       ...(recovery?.directors ?? [plan.old]).map(({ machine }) => `machine ${machine}`),
@@ -99,7 +100,7 @@ async function servicesLines(
 function planText(
   plan: RestorePlan,
   { startedAt, state, proofs: [proof] }: Backup,
-  services: readonly string[],
+  notes: readonly string[],
 ): string {
   const { domain, backup, snapshot, recovery, hash } = plan;
   const age = formatDuration(Date.now() - Date.parse(startedAt));
@@ -109,7 +110,7 @@ function planText(
     ...(state === 'partly proven'
       ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
       : []),
-    ...services,
+    ...notes,
     'volumes   keep their contents; those created since the backup lose their claims and stay in the account',
     ...(plan.encryptsSecrets
       ? ['Secrets   encrypted at the end, if the backup holds unencrypted ones; etcd is then defragmented']

@@ -4,7 +4,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { trySign } from '../../connections/proofs.ts';
 import { startSubject } from '../../domain/approvals/proof.ts';
 import { HOUR, formatDuration } from '../../domain/durations.ts';
-import type { Backup } from '../../domain/etcd/catalogue.ts';
+import { contentsOf, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -14,10 +14,11 @@ import {
   objectListText,
   OTHER_ZONE_NOTES,
   type RestoreObjectsResult,
+  objectListOf,
 } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
-import { chooseBackup, listZoneBackups } from '../etcd/backups.ts';
+import { chooseBackupToRead } from '../etcd/backups.ts';
 import { findBackupTarget, type BackupTarget } from '../etcd/backup-target.ts';
 import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
@@ -26,6 +27,7 @@ import type { RequestDependencies } from '../sources.ts';
 import { assertClusterRestoresObjects, type AttachedCluster } from '../../domain/attached-cluster.ts';
 import { isTaskQueuePolled } from '../../connections/pollers.ts';
 import { zoneQueue } from '../../domain/queues.ts';
+import { mayHaveNamespace, whereNamespaceIs } from '../../domain/etcd/latest.ts';
 
 type Request = z.output<typeof objectRestoreRequest>;
 
@@ -41,13 +43,23 @@ export async function prepare(
   else await assertBordersSupportOperation(context, target, { type: 'RestoreObjects' });
   const { zone, environment, cluster } = target;
   const { fromZone: sourceZone = zone } = options;
-  const isFit = ({ state }: Backup): boolean => state === 'proven';
-  const all = await listZoneBackups(context, sourceZone);
-  const found = chooseBackup(all, wanted, sourceZone, { isFit, what: 'proven backup' });
+  const { backup: found, all, warnings } = await chooseBackupToRead(context, sourceZone, wanted);
+  const { namespace = '' } = scope;
+  if (namespace !== '' && !mayHaveNamespace(found, namespace))
+    throw new ClientError(
+      'refused',
+      `Cannot restore namespace "${namespace}": the backup has only ${objectListText(objectListOf(contentsOf(found)?.namespaces ?? []))}; ${whereNamespaceIs(namespace, found, all)}`,
+    );
   const { backup } = found;
   const request = { zone, bucket: context.store.bucket, backup, sourceZone, ...scope };
   sources.progress(`comparing backup ${backup} with ${zone} on ${cluster?.host ?? 'its border'}`);
-  const plan = await queryObjectRestorePlan(await sources.temporal(), request, cluster);
+  const plan = await queryObjectRestorePlan(await sources.temporal(), request, cluster).catch(
+    (error: Error) => {
+      // Only the restored copy shows what a backup of an older release lacks.
+      if (!error.message.includes(`namespace "${namespace}": the backup has only`)) throw error;
+      throw new ClientError('refused', `${error.message}; ${whereNamespaceIs(namespace, found, all)}`);
+    },
+  );
   const { writes: _writes, ...shown } = plan;
   const { created, overwritten, unchanged, unreadable } = plan;
   const names = { zone, sourceZone, backup, ...scope };
@@ -56,7 +68,7 @@ export async function prepare(
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
     question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${target.domain}?`,
-    plan: planText(target, found, request, plan),
+    plan: planText(target, found, request, plan, warnings),
     destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
     document: { ...names, ...shown },
     hash: plan.hash,
@@ -124,6 +136,7 @@ function planText(
   { backup, startedAt, state, claim, proofs: [proof] }: Backup,
   { zone, sourceZone, namespace }: Request,
   plan: ObjectRestorePlan,
+  warnings: readonly string[],
 ): string {
   const what = namespace === undefined ? 'all Kubernetes objects' : `namespace ${namespace}`;
   const isOtherZone = sourceZone !== zone || claim?.zoneCreatedAt !== createdAt;
@@ -135,11 +148,15 @@ function planText(
     ...(state === 'partly proven'
       ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
       : []),
+    ...warnings.map((warning) => `warning   ${warning}`),
     ...objectPlanLines(plan),
     'keeps     objects that exist only in the zone; Events, Leases and Nodes are never restored',
     ...(isOtherZone
       ? [...OTHER_ZONE_NOTES, ACTIVE_AT_ONCE_NOTE]
-      : ['a backup does not hold the contents of volumes']
+      : [
+          'a backup does not hold the contents of volumes',
+          'a Service that is created gets a new cluster IP, even if it declared one',
+        ]
     ).map((note) => `note      ${note}`),
     ...(overwritten.count > 0
       ? [

@@ -60,4 +60,6 @@ function block(head: readonly string[], [first = '', ...others]: readonly string
   return [first, ...lines].join('\n');
 }
 
-export const formatMegabytes = (bytes: number): string => `${(bytes / 1_000_000).toFixed(1)} MB`;
+/** A small compressed snapshot must not look empty. */
+export const formatMegabytes = (bytes: number): string =>
+  bytes > 0 && bytes < 50_000 ? `${Math.ceil(bytes / 1_000)} kB` : `${(bytes / 1_000_000).toFixed(1)} MB`;

@@ -379,7 +379,11 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     const document = async (backup: string, day: number, { versionId = 'v', claimed = backup } = {}) => {
       const keys = backupKeys(backupFolder('zone05', backup));
       const [key, startedAt] = [keys.snapshot('1-1'), `2026-01-0${day}T00:00:00.000Z`];
-      const origin = { zone: 'zone05', domain: 'zone05.example.com', zoneCreatedAt: startedAt };
+      const origin = {
+        zone: 'zone05',
+        domain: 'zone05.example.com',
+        zoneCreatedAt: '2026-01-01T00:00:00.000Z',
+      };
       await put(keys.claim, { format: 1, ...origin, backup: claimed, actor: 'alice', startedAt });
       await put(keys.record, { ...good, backup, key, versionId: 'v', startedAt });
       const object = { key, versionId, sha256: good.sha256, bytes: good.bytes };

@@ -31,7 +31,7 @@ const cluster = await startKubeadmCluster({
 const { kubectl, etcd } = cluster;
 const store = await openTestStore();
 const user = new ClusterUser();
-const { folder, home, run, good, health } = user;
+const { folder, home, good, refused, health } = user;
 const scratch = join(home, 'attached/backups/prod');
 
 after(async () => {
@@ -39,14 +39,7 @@ after(async () => {
   await Promise.all([cluster.stop(), store[Symbol.asyncDispose]()]);
 });
 
-async function refused(message: RegExp, ...args: string[]) {
-  const { code, stderr } = await run(...args);
-  assert.match(stderr, message);
-  assert.doesNotMatch(stderr, /unexpected|^\s+at /im);
-  assert.notEqual(code, 0);
-}
-
-const clusterWorker = async () => (await health()).processes.find(({ name }) => name === 'cluster-prod');
+const worker = async () => (await health()).processes.find(({ name }) => name === 'worker');
 const backupStates = async () =>
   JSON.parse(await good('etcd', 'backups', 'prod', '--json')).backups.map(({ state }) => state);
 
@@ -55,7 +48,7 @@ const RESTORE = ['etcd', 'restore', 'prod', 'latest', '--namespace=shop', '--yes
 
 test('bad input is refused, and no context is written', async () => {
   await refused(/reserved for zones/, ...ATTACH.with(2, 'zone03'));
-  await refused(/without a folder/, ...ATTACH, '--store=s3://bucket/folder');
+  await refused(/A folder of letters/, ...ATTACH, '--store=s3://bucket/../other');
   await refused(/Cannot use the kubeconfig/, ...ATTACH, `--kubeconfig=${etcd.keyFile}`);
   await refused(/Cannot use bucket "missing"/, ...ATTACH, '--store=s3://missing');
   assert.ok(!existsSync(join(home, 'contexts')));
@@ -104,17 +97,17 @@ test('a scheduled backup is proven although its Temporal worker is killed, and w
   assert.ok(existsSync(join(home, 'contexts/backups.yaml')));
   await user.serve();
   assert.equal((await health()).credentials, 'valid');
-  const { pid } = await clusterWorker();
+  const { pid } = await worker();
 
   // A daily time keeps a second run out of this test.
   const due = new Date(Date.now() + 80_000);
   await good('etcd', 'backup', 'prod', `--cron=${due.getUTCMinutes()} ${due.getUTCHours()} * * *`);
-  await until('the proof starts', 180, async () => readdirSync(scratch).length > 0, 5);
+  await until('the snapshot starts', 180, async () => readdirSync(scratch).length > 0, 5);
   process.kill(pid, 'SIGKILL');
   await until('the proof ends', 180, async () => (await backupStates()).includes('proven'), 3_000);
 
   assert.deepEqual(await backupStates(), ['proven']);
-  assert.equal((await clusterWorker()).restarts, 1);
+  assert.equal((await worker()).restarts, 1);
   assert.deepEqual(readdirSync(scratch), []);
   assert.doesNotMatch((await withEtcdVoters(etcd, (client) => client.getAll().keys())).join(), /zonewright/);
   assert.doesNotMatch(user.log, /defragment/);
@@ -158,9 +151,9 @@ test("no key or Secret reaches the bucket or Temporal's database", () => {
   assert.throws(() => execFileSync('grep', args), { status: 1 });
 });
 
-test('detaching stops the schedule and the worker, and keeps the backups', async () => {
+test('detaching stops the schedule, and keeps the backups', async () => {
   assert.match(await good('etcd', 'detach', 'prod', '--yes'), /deleted schedule backup-prod/);
-  await until('the worker stops', 30, async () => (await clusterWorker()) === undefined);
+  assert.match(await good('schedule', 'list'), /No schedules/);
   await good('etcd', 'download', 'prod', 'latest', 'snapshot.db', '--key-file=backup.key');
   assert.ok(readFileSync(join(folder, 'snapshot.db')).includes('correct-horse'));
   await refused(/it is detached/, 'etcd', 'backup', 'prod');

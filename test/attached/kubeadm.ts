@@ -24,7 +24,9 @@ import { freeAddresses } from '../free-addresses.ts';
 
 export interface KubeadmOptions {
   /** Default: 3.5. */
-  readonly etcd?: 'etcd-3.5' | 'etcd-3.6';
+  readonly etcd?: 'etcd-3.5' | 'etcd-3.6' | 'etcd';
+  /** Runs after kubeadm has written its files, and before any program starts. */
+  readonly prepare?: (folder: string) => Promise<void>;
   /** The text of an EncryptionConfiguration. By default kubeadm stores Secrets unencrypted. */
   readonly encryptionConfiguration?: string;
 }
@@ -37,6 +39,8 @@ export interface KubeadmCluster {
   readonly encryptionConfigFile: string | undefined;
   /** Runs kubectl with `admin.conf` and returns its output. */
   readonly kubectl: (...args: string[]) => Promise<string>;
+  /** Starts the control plane again with the same certificates and an empty data folder. */
+  readonly loseEtcdDisk: () => Promise<void>;
   /** Ends the programs and deletes the folder. */
   readonly stop: () => Promise<void>;
 }
@@ -150,7 +154,8 @@ async function startPrograms(folder: string, etcd: string, children: ChildProces
   );
   // `kubeadm init` creates this binding for admin.conf once the API server is up.
   const admins = 'kubeadm:cluster-admins';
-  await kubectl('create', 'clusterrolebinding', admins, '--clusterrole=cluster-admin', `--group=${admins}`);
+  if (!(await kubectl('get', 'clusterrolebindings')).includes(admins))
+    await kubectl('create', 'clusterrolebinding', admins, '--clusterrole=cluster-admin', `--group=${admins}`);
   await retry(folder, children, () => kubectl('get', 'serviceaccount', 'default'));
 }
 
@@ -158,19 +163,24 @@ async function startPrograms(folder: string, etcd: string, children: ChildProces
 export async function startKubeadmCluster({
   etcd = 'etcd-3.5',
   encryptionConfiguration,
+  prepare,
 }: KubeadmOptions = {}): Promise<KubeadmCluster> {
   const folder = mkdtempSync(join(tmpdir(), 'kubeadm-'));
   const children: ChildProcess[] = [];
-  const stop = async () => {
+  const kill = async () => {
     const exits = children.filter(isRunning).map((child) => once(child, 'exit'));
-    for (const child of children) child.kill('SIGKILL');
+    for (const child of children.splice(0)) child.kill('SIGKILL');
     await Promise.all(exits);
+  };
+  const stop = async () => {
+    await kill();
     rmSync(folder, { recursive: true, force: true });
   };
   try {
     const encrypted = encryptionConfiguration !== undefined;
     if (encrypted) writeFileSync(join(folder, ENCRYPTION_FILE), encryptionConfiguration, { mode: 0o600 });
     const endpoint = await writeFiles(folder, encrypted, TOOLS[etcd].version);
+    await prepare?.(folder);
     await startPrograms(folder, await obtainToolByName(etcd), children);
     const client = join(folder, 'pki/etcd/healthcheck-client');
     return {
@@ -184,6 +194,11 @@ export async function startKubeadmCluster({
       kubeconfig: join(folder, 'admin.conf'),
       encryptionConfigFile: encrypted ? join(folder, ENCRYPTION_FILE) : undefined,
       kubectl: kubectlWith(folder, 'admin.conf'),
+      async loseEtcdDisk() {
+        await kill();
+        rmSync(join(folder, 'etcd'), { recursive: true });
+        await startPrograms(folder, await obtainToolByName(etcd), children);
+      },
       stop,
     };
   } catch (error) {

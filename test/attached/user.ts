@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { HealthReport } from '../../clients/serve/health.ts';
 import type { CliResult } from '../cli/cli.ts';
 import { freeAddresses } from '../free-addresses.ts';
@@ -12,13 +13,9 @@ import { BUCKET, CREDENTIALS } from '../machine/stand-ins.ts';
 import { until, deadlineMs } from '../waiting.ts';
 
 const AS_NON_ROOT = process.getuid?.() === 0 ? ['unshare', '--map-user=65534', '--map-group=65534'] : [];
-const [program = '', ...main] = [
-  ...AS_NON_ROOT,
-  process.execPath,
-  join(import.meta.dirname, '../../clients/cli/main.ts'),
-];
+const FROM_CHECKOUT = [process.execPath, join(import.meta.dirname, '../../clients/cli/main.ts')];
 
-export const attachCommand = ({ etcd }, store) => [
+export const attachCommand = ({ etcd }: { etcd: EtcdAccess }, store: { endpoint: string }) => [
   'etcd',
   'attach',
   'prod',
@@ -33,10 +30,11 @@ export const attachCommand = ({ etcd }, store) => [
 export class ClusterUser {
   readonly folder = mkdtempSync(join(tmpdir(), 'zonewright-attached-'));
   readonly home = join(this.folder, 'config');
-  addresses;
+  addresses!: Record<'temporal' | 'health' | 'metrics' | 'workerMetrics', string>;
   /** What `serve` has logged. */
   log = '';
   #serve: ChildProcess | undefined;
+  readonly #command: string[];
   readonly #options = {
     cwd: this.folder,
     env: {
@@ -50,11 +48,25 @@ export class ClusterUser {
     },
   };
 
+  /** The user's environment variables, which a test may change. */
+  readonly env: NodeJS.ProcessEnv = this.#options.env;
+
+  /** @param command how the user starts zonewright */
+  constructor(command = FROM_CHECKOUT) {
+    this.#command = [...AS_NON_ROOT, ...command];
+  }
+
+  readonly start = (...args: string[]) =>
+    spawn(this.#command[0] ?? '', [...this.#command.slice(1), ...args], this.#options);
+
   readonly run = (...args: string[]) =>
     new Promise<CliResult>((resolve) => {
       const options = { ...this.#options, timeout: deadlineMs(180) };
-      const child = execFile(program, [...main, ...args], options, (_error, stdout, stderr) =>
-        resolve({ code: child.exitCode, stdout, stderr }),
+      const child = execFile(
+        this.#command[0] ?? '',
+        [...this.#command.slice(1), ...args],
+        options,
+        (_error, stdout, stderr) => resolve({ code: child.exitCode, stdout, stderr }),
       );
     });
 
@@ -63,6 +75,18 @@ export class ClusterUser {
     assert.equal(code, 0, `${stdout}${stderr}\n${this.log.slice(-3_000)}`);
     return stdout;
   };
+
+  /** Asserts that the command fails with this message, and without a stack trace. */
+  readonly refused = async (message: RegExp, ...args: string[]) => {
+    const { code, stderr } = await this.run(...args);
+    assert.match(stderr, message);
+    assert.doesNotMatch(stderr, /unexpected|^\s+at /im);
+    assert.notEqual(code, 0);
+  };
+
+  /** The backups of `prod`, latest first. */
+  readonly backups = async (...flags: string[]) =>
+    JSON.parse(await this.good('etcd', 'backups', 'prod', '--json', ...flags)).backups;
 
   readonly health = async () =>
     (await (await fetch(`http://${this.addresses.health}/healthz`)).json()) as HealthReport;
@@ -76,18 +100,26 @@ export class ClusterUser {
     );
   }
 
-  async serve() {
+  async serve(isReady = ({ healthy }: HealthReport) => healthy) {
     const { health, metrics, workerMetrics } = this.addresses;
     const flags = [`--health=${health}`, `--metrics=${metrics}`, `--worker-metrics=${workerMetrics}`];
-    this.#serve = spawn(program, [...main, 'serve', ...flags], this.#options);
+    this.#serve = this.start('serve', ...flags);
     this.#serve.stderr?.on('data', (text) => (this.log += text));
-    await until('serve is healthy', 120, async () => (await this.health()).healthy).catch(() =>
+    await until('serve is healthy', 120, async () => isReady(await this.health())).catch(() =>
       assert.fail(this.log),
     );
   }
 
-  async close() {
+  get servePid() {
+    return this.#serve?.pid;
+  }
+
+  async stopServing() {
     if (this.#serve?.kill()) await once(this.#serve, 'exit');
+  }
+
+  async close() {
+    await this.stopServing();
     rmSync(this.folder, { recursive: true, force: true });
   }
 }

@@ -47,6 +47,19 @@ for (const tool of ['etcd-3.4', 'etcd-3.5', 'etcd-3.6'])
     await expectOpen([join(etcd.folder, 'data/member/snap/db')], 0, ALL_READABLE);
   });
 
+test("keys outside the API server's prefix are counted, and those of an exported namespace are named", async (t) => {
+  const etcd = await cluster(t, { flags: ['--etcd-prefix=/kubernetes.io'] });
+  for (const key of ['routes/default/web', 'routes/other/web'])
+    await etcd.client.put(`/openshift.io/${key}`).value('{}');
+  const snapshot = await saveSnapshot(etcd, 'openshift.db');
+  await expectOpen([snapshot], 0, /^Kubernetes: .*\nLeft out: +2 keys below \/openshift\.io\/, .*\n\n/m);
+  await expectOpen(
+    [snapshot, '--export=default'],
+    0,
+    /not below \/kubernetes\.io\/: \/openshift\.io\/routes\/default\/web$/m,
+  );
+});
+
 test('a cluster with its own prefix that encrypts everything needs the right key', async (t) => {
   const everything = () =>
     renderEncryptionConfiguration([{ name: 'one', secret: newKey() }], 'encrypted').replace(

@@ -147,6 +147,29 @@ test('the systemd unit repeats the flags, escapes paths and holds no secret', as
   assert.ok(!stdout.includes('xoxb-secret'));
 });
 
+test('the systemd unit keeps what made the first backup work, or warns that it does not', async (t) => {
+  const kept = {
+    AWS_CA_BUNDLE: '/ca.pem',
+    NODE_EXTRA_CA_CERTS: '/extra.pem',
+    https_proxy: 'http://proxy.invalid:3128',
+  };
+  const secret = {
+    AWS_SECRET_ACCESS_KEY: 'hidden-1',
+    http_proxy: 'http://u:hidden-2@proxy.invalid',
+    ZONEWRIGHT_BACKUP_PING_URL: 'https://hidden-3.invalid',
+  };
+  const env = { ...userWithContext(t), ...kept, ...secret, AWS_ACCESS_KEY_ID: 'hidden-4' };
+  mkdirSync(join(env.ZONEWRIGHT_HOME, 'data/prod'), { recursive: true });
+  writeFileSync(join(env.ZONEWRIGHT_HOME, 'data/prod/serve.env'), 'AWS_ACCESS_KEY_ID=hidden-4\n');
+  const { stdout, stderr } = await runWithEnv(env, 'serve', '--systemd');
+  for (const [name, value] of Object.entries(kept))
+    assert.ok(stdout.includes(`\nEnvironment=${name}=${value}\n`), name);
+  for (const name of Object.keys(secret))
+    assert.match(stderr, new RegExp(`leaves out ${name},.*serve\\.env`));
+  assert.doesNotMatch(stderr, /AWS_ACCESS_KEY_ID|AWS_CA_BUNDLE/);
+  assert.doesNotMatch(stdout + stderr, /hidden-/);
+});
+
 test('serve reports bad settings before it starts anything', async (t) => {
   const env = userWithContext(t);
   const taken = createServer().listen(0, '127.0.0.1');

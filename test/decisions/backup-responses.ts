@@ -46,6 +46,8 @@ export const backupResponses: Pick<Responses, BackupActivity> = {
     };
   },
   'backup.attachedOrigin': ({ zone }) => ({ zone, domain: zone, zoneCreatedAt: AT }),
+  'backup.cluster': ({ zone }) => ({ name: zone, uid: 'the-uid' }),
+  'backup.ping': () => undefined,
   'backup.collect': () => ({ missing: [] }),
   'backup.deliverKey': () => ({ keyId: '0123456789abcdef', serviceCidr: '10.96.0.0/16' }),
   'backup.settle': () => ({ ended: 0, deleted: 0 }),

@@ -27,6 +27,7 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
       assert.deepEqual(
         cloud.calls.filter((call) => /^(backup|etcd)\./.test(call)),
         [
+          'backup.cluster',
           'etcd.snapshot',
           'backup.collect',
           'backup.settle',
@@ -35,8 +36,43 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
           'backup.proven',
           'backup.retain',
           'backup.replica',
+          'backup.ping',
         ],
       ),
+  },
+  {
+    when: 'etcd holds another cluster than the expected one',
+    answers: {
+      'etcd.snapshot': ({ cluster, acceptsOtherCluster }) =>
+        cluster?.uid === 'the-uid' && !acceptsOtherCluster
+          ? fails('Conflict', 'another cluster')
+          : DEFAULT_REPLY,
+    },
+    then: 'Conflict',
+    check: ({ cloud }) =>
+      assert.ok(!cloud.calls.includes('backup.retain') && !cloud.calls.includes('backup.ping')),
+  },
+  {
+    when: 'content was lost and the outside monitor is down',
+    answers: {
+      'backup.retain': { contentLoss: 'much is lost' },
+      'backup.ping': fails('CloudRefused', 'HTTP 404'),
+    },
+    then: 'done',
+    left: [BACKUP],
+    check: async (run) =>
+      assert.match(
+        JSON.stringify((await run.end()).result),
+        /"contentLoss":"much is lost".*"notPinged":".*HTTP 404/,
+      ),
+  },
+  {
+    when: 'a strict backup is only partly proven',
+    input: { strict: true },
+    answers: { 'etcd.prove': IN_PART },
+    then: 'GateFailed',
+    message: /is only partly proven: nonce/,
+    left: [BACKUP],
   },
   {
     when: 'a border of 0.2.0 writes no canary, so that no key is needed',
@@ -101,6 +137,7 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
     answers: { 'etcd.prove': IN_PART },
     then: 'done',
     left: [BACKUP],
+    check: ({ cloud }) => assert.ok(!cloud.calls.includes('backup.ping')),
   },
   {
     when: 'a border of 0.1.0 reports the backup as proven without comparing everything',

@@ -7,7 +7,6 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,
   globSync,
-  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -27,6 +26,7 @@ import project from '../../package.json' with { type: 'json' };
 import { workflowBundleVersion } from '../../workers/version.ts';
 import { createTestUser, useTemporal } from '../cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
+import { unpack } from './installed-package.ts';
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
 /** A project that depends on the package. */
@@ -38,15 +38,6 @@ const GLOBAL = join(home, 'usr/local/lib/node_modules/zonewright');
 const SOURCES = join(home, 'sources');
 const ENV = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}`, HOME: home };
 let files: string[] = [];
-
-function unpack(tarball: string, folder: string, modules: string): void {
-  mkdirSync(folder, { recursive: true });
-  execFileSync('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1']);
-  for (const name of Object.keys(project.dependencies)) {
-    mkdirSync(dirname(join(modules, name)), { recursive: true });
-    symlinkSync(join(CHECKOUT, 'node_modules', name), join(modules, name));
-  }
-}
 
 /** Calls a function of an installed package in a new process with that package's own cache, and returns the result. */
 function call(installed: string, module: string, expression: string): unknown {

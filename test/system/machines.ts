@@ -158,3 +158,10 @@ export async function callAwsFrom(
   ]);
   return JSON.parse(printed) as Record<string, string>;
 }
+
+/** Deletes every Kubernetes object from a director's etcd. Its API server then starts a new, empty cluster. */
+export function emptyEtcd(director: Machine): Promise<string> {
+  const pki = '/etc/etcd/pki';
+  const tlsFlags = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/server.crt`, `--key=${pki}/server.key`];
+  return inside(director, 'etcdctl', ...tlsFlags, 'del', '--prefix', '/registry/');
+}

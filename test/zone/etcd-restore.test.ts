@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
-import { good, json, root, until } from '../system/cli.ts';
-import { isReady, kubectl, machinesOf, nodes } from '../system/machines.ts';
+import { good, json, root, until, run } from '../system/cli.ts';
+import { isReady, kubectl, machinesOf, nodes, emptyEtcd } from '../system/machines.ts';
 import { sampleCases } from '../sampling.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
 
@@ -26,7 +26,7 @@ writeFileSync(nothing, '{}\n');
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 /** These tests do not depend on each other, and no other test depends on them. */
-const ifSampled = sampleCases('etcd restore', ['data', 'workers'], 1);
+const ifSampled = sampleCases('etcd restore', ['data', 'workers', 'emptied'], 1);
 
 suite('an etcd restore', () => {
   test(
@@ -75,6 +75,23 @@ suite('an etcd restore', () => {
       await kubectl(border, 'delete', 'configmap', 'canary-before', 'canary-after');
     },
   );
+
+  test('repairs an emptied etcd, whose backups were refused meanwhile', ifSampled('emptied'), async () => {
+    const zone = await sharedZone();
+    const border = zone.get('border-0');
+    const backups = async () => (await json('etcd', 'backups', ZONE)).backups.map(({ backup }) => backup);
+    await kubectl(border, 'create', 'configmap', 'before-the-loss');
+    await good('etcd', 'backup', ZONE);
+    const before = await backups();
+    await emptyEtcd(zone.get('director-0'));
+    const refused = await run('etcd', 'backup', ZONE);
+    assert.match(refused.stderr, /etcd (has been emptied|holds another cluster)/);
+    assert.deepEqual([refused.code, await backups()], [3, before]);
+    // The second restore returns the director to its slot. It must not choose the safety backup of the first.
+    for (const _ of [1, 2]) await good('etcd', 'restore', ZONE, 'latest', '--yes', '--on-failure', 'keep');
+    await kubectl(border, 'delete', 'configmap', 'before-the-loss');
+    assert.match((await good('etcd', 'backup', ZONE, '--strict')).stdout, /: proven/);
+  });
 
   test(
     'drops worker nodes that left after the backup, and rejoins those that joined after it',

@@ -76,7 +76,7 @@ function declareTests(settings: object): void {
     await good('op', 'show', `replace-${zone.name}-director-2`, '--follow', '--wait', '5m');
     await assertInOrder();
     assert.match(await laterWrite(), /after-backup/);
-    // The safety backup is now the latest one, and it contains the later write.
+    // The later tests need a backup of the zone with its new director.
     await ask('delete', 'configmap', 'after-backup');
     await good('etcd', 'backup', zone.name);
     await ask('create', 'configmap', 'after-backup');

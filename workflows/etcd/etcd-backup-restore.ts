@@ -2,18 +2,22 @@
  * EtcdBackupRestore: backs up a zone's etcd and proves the backup by restoring it.
  *
  * 1. Create the backup's folder in the zone store. Undo: delete the folder and its contents.
- * 2. Stream a snapshot into the folder, add the recovery set, and record the snapshot's metadata.
+ * 2. Check that etcd still holds the same cluster. Upload a snapshot into the folder, add the recovery set, and record the
+ *    snapshot's metadata.
  * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept. If the proof cannot run, the
  *    operation fails, but keeps the backup as unproven.
- * 4. Delete the backups that the retention rules no longer keep. No undo; a failure is only reported.
+ * 4. Pin the last backup from before a loss of content, and delete the backups that the retention rules no longer keep.
+ *    No undo; a failure is only reported.
  * 5. Copy the backup to the replica, if there is one. No undo; a failure fails the operation, but keeps the backup.
+ * 6. Call the URL of an outside monitor, if there is one. A failure is only reported.
  *
  * An attached cluster gets no recovery set and no copy, and is never defragmented.
  */
-import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import {
   backupFolder,
   type BackupOrigin,
+  type BackupStartRecord,
   type ProofRecord,
   type SnapshotRecord,
 } from '../../domain/etcd/backup.ts';
@@ -49,6 +53,12 @@ export interface EtcdBackupResult {
   /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
   readonly removed: readonly string[];
   readonly notRemoved?: string;
+  /** The number of expired backups that Object Lock still protects. */
+  readonly locked?: number;
+  /** Present if the cluster has lost much of its content. It names the backup that is kept. */
+  readonly contentLoss?: string;
+  /** Why the outside monitor was not told about this backup. */
+  readonly notPinged?: string;
   /** The replica bucket that the backup was copied to. Absent if the context has none. */
   readonly replica?: string;
 }
@@ -58,23 +68,39 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const { zone, bucket, limitMs, attached } = input;
     const backup = operation.id;
     const origin = await requireBackupSource(operation, input, attached);
-    const { snapshot, missing } = await takeBackup(operation, origin, bucket, limitMs / 2);
-    const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot);
+    // The snapshot and the proof share the time limit. The proof gets at least a third of it.
+    const deadline = Date.now() + limitMs;
+    const { snapshot, missing } = await takeBackup(
+      operation,
+      origin,
+      bucket,
+      Math.floor((2 * limitMs) / 3),
+      input.oneShot && { oneShot: true },
+    );
+    const proofMs = Math.max(deadline - Date.now(), Math.floor(limitMs / 3));
+    const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot, proofMs);
     exemptBackupFromRollback(operation);
     const retained = await applyRetention(operation, input);
     if (!attached) await defragmentEtcdWhenDue(input);
     // The copy comes last, so that a broken replica does not stop retention and defragmentation.
     const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
+    const notCompared = skippedChecksText(checks);
+    const concern =
+      retained.contentLoss ??
+      (verdict === 'proven' ? undefined : `Backup "${backup}" is only ${verdict}: ${notCompared}`);
+    if (input.strict && concern !== undefined) throw ApplicationFailure.nonRetryable(concern, 'GateFailed');
+    const pinged = verdict === 'proven' ? await pingMonitor(operation, zone) : {};
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,
       verdict,
-      notCompared: skippedChecksText(checks),
+      notCompared,
       ...(secretNotRead === undefined ? {} : { secretNotRead }),
       ...(missing.length === 0 ? {} : { missingFromRecoverySet: missing }),
       snapshot: { key, versionId, bytes, sha256, keys, lastRevision },
       ...retained,
       ...copied,
+      ...pinged,
     };
   });
 
@@ -86,14 +112,15 @@ async function proveOrKeepUnproven(
   operation: Operation,
   input: InputOf<'EtcdBackupRestore'>,
   snapshot: SnapshotRecord,
+  limitMs: number,
 ): Promise<ProofRecord> {
-  const { zone, bucket, limitMs } = input;
+  const { zone, bucket } = input;
   const backup = operation.id;
   try {
     return await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
-        () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs / 3),
+        () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
         'restoring the backup into a scratch etcd',
       ),
     );
@@ -112,26 +139,37 @@ async function proveOrKeepUnproven(
 /** Patch id. Older runs delete a backup whose proof could not run. */
 const KEEP_UNPROVEN_PATCH = 'backup-keep-unproven';
 
+/** Patch id. Older runs accept a snapshot of any cluster, and call no outside monitor. */
+const CHECKS_CLUSTER_PATCH = 'backup-checks-cluster';
+
 export interface TakenBackup {
   readonly snapshot: SnapshotRecord;
   /** The first few documents that the recovery set lacks. */
   readonly missing: readonly string[];
 }
 
-/** Takes an etcd backup named after the operation, without verifying it. A rollback deletes the backup. */
+/**
+ * Takes an etcd backup named after the operation, without verifying it. A rollback deletes the backup.
+ *
+ * @param marks a `safety` backup is taken even of another cluster, because a restore is how that is repaired
+ */
 export async function takeBackup(
   operation: Operation,
   { attached, ...origin }: BackupSource,
   bucket: string,
   limitMs: number,
+  marks: Pick<BackupStartRecord, 'safety' | 'oneShot'> = {},
 ): Promise<TakenBackup> {
   const { zone } = origin;
   const backup = operation.id;
   const folder = backupFolder(zone, backup);
-  await applyPlan(operation, [claimStep(operation, origin, bucket)]);
+  const cluster = patched(CHECKS_CLUSTER_PATCH)
+    ? await operation.read['backup.cluster']({ bucket, ...origin }, 'reading which cluster to expect')
+    : null;
+  await applyPlan(operation, [claimStep(operation, { ...origin, ...marks }, bucket)]);
   const stream = () =>
     operation.waitFor['etcd.snapshot'](
-      { bucket, folder, backup },
+      { bucket, folder, backup, ...(cluster && { cluster, acceptsOtherCluster: marks.safety }) },
       {
         what: 'etcd to be streamed to the zone store',
         giveUpMs: limitMs,
@@ -179,13 +217,13 @@ export const exemptBackupFromRollback = (operation: Operation): void =>
 async function applyRetention(
   operation: Operation,
   { bucket, zone, retention }: InputOf<'EtcdBackupRestore'>,
-): Promise<Pick<EtcdBackupResult, 'removed' | 'notRemoved'>> {
+): Promise<Pick<EtcdBackupResult, 'removed' | 'notRemoved' | 'locked' | 'contentLoss'>> {
   const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
     if (patched('retention-waits-for-restores') && (await isRestoreOpen(zone)))
       return { removed: [], notRemoved: 'a restore is open, and may need one of them' };
-    const { removed } = await operation.asStep(
+    return await operation.asStep(
       'retention',
       () =>
         retention === undefined
@@ -197,7 +235,6 @@ async function applyRetention(
             ),
       summary,
     );
-    return { removed };
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     return { removed: [], notRemoved: reasonOf(error) };
@@ -210,3 +247,16 @@ const isRestoreOpen = (zone: string): Promise<boolean> =>
     { zone },
     { ...SHORT_ACTIVITY_OPTIONS, summary: 'looking for open restores' },
   );
+
+async function pingMonitor(operation: Operation, zone: string): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
+  if (!patched(CHECKS_CLUSTER_PATCH)) return {};
+  try {
+    await operation.mutateNonCancellable['backup.ping']({ zone }, 'telling the outside monitor', {
+      giveUpMs: 30_000,
+    });
+    return {};
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return { notPinged: reasonOf(error) };
+  }
+}

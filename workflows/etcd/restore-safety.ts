@@ -74,7 +74,7 @@ export function takeProvenSafetyBackup(
 ): Promise<string | undefined> {
   const name = { bucket, zone: origin.zone, backup: operation.id };
   return operation.skippable('a proven safety backup', async () => {
-    await takeBackup(operation, origin, bucket, limitMs);
+    await takeBackup(operation, origin, bucket, limitMs, { safety: true });
     operation.afterFailure(async ({ undone }) => {
       if (!undone.includes('folder')) await pinSafetyBackup(operation, name);
     });

@@ -46,6 +46,7 @@ export interface MemberStatus {
   /** Id of the leader; undefined if the member knows no leader. */
   readonly leader: string | undefined;
   readonly errors: readonly string[];
+  readonly revision: string;
 }
 
 const DEADLINE_MS = 10_000;
@@ -110,7 +111,7 @@ export async function getMemberStatus(
   try {
     const { header, leader, isLearner, errors } = await client.maintenance.status();
     const known = leader === '0' || leader === '' ? undefined : leader;
-    return { endpoint, id: header.member_id, isLearner, leader: known, errors };
+    return { endpoint, id: header.member_id, isLearner, leader: known, errors, revision: header.revision };
   } catch {
     return undefined;
   } finally {

@@ -4,7 +4,7 @@ import { zoneLockDocumentKey } from '../../../domain/lock/fence.ts';
 import { lockStateSchema, initialLockState, type LockState } from '../../../domain/lock/leases.ts';
 import { parseStoredJsonText } from '../../../domain/store/formats.ts';
 import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
-import { deleteS3ObjectVersion, etagWriteCondition, putObject, readObject } from './objects.ts';
+import { etagWriteCondition, putObject, readObject, deleteVersionUnlessLocked } from './objects.ts';
 
 /** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
 export interface StoredLock {
@@ -58,6 +58,6 @@ export async function writeLockRecord(
     if (!isAlreadyExists(error) && !isNotFound(error)) throw error;
     throw new NotYet(`"${name.key}" was modified concurrently`, 100, {});
   });
-  if (previous.versionId !== undefined) await deleteS3ObjectVersion(s3, name, previous.versionId, signal);
+  if (previous.versionId !== undefined) await deleteVersionUnlessLocked(s3, name, previous.versionId, signal);
   return { holding, etag: written.etag, ...versionOf(written) };
 }

@@ -21,6 +21,7 @@ import {
 import { refuseNewerObjectFormat, type ObjectMetadata } from '../../../domain/store/formats.ts';
 import { ignoreNotFound, isAlreadyExists, undefinedIfNotFound } from '../aws/errors.ts';
 import { withMutationGuard } from '../mutation-guard.ts';
+import { deleteUnlessLocked } from '../../../connections/backups/object-lock.ts';
 
 export interface S3ObjectLocation {
   readonly bucket: string;
@@ -170,6 +171,17 @@ export async function deleteS3ObjectVersion(
     ...(versionId === 'null' ? {} : { VersionId: versionId }),
   });
   await ignoreNotFound(s3.send(command, { abortSignal: signal }));
+}
+
+/** Like `deleteS3ObjectVersion`, but returns false if Object Lock protects the version. */
+export async function deleteVersionUnlessLocked(
+  s3: S3Client,
+  { bucket: Bucket, key: Key }: S3ObjectLocation,
+  versionId: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const VersionId = versionId === 'null' ? undefined : versionId;
+  return (await undefinedIfNotFound(deleteUnlessLocked(s3, { Bucket, Key, VersionId }, signal))) ?? true;
 }
 
 /** Lists all versions of all objects with a prefix, excluding delete markers. */

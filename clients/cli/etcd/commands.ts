@@ -5,6 +5,7 @@ import { formatMegabytes, formatTable } from '../../../planning/text/table.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
+import type { StoreOptions } from '../../../domain/attached-cluster.ts';
 import { redactUrls } from '../../../domain/text/url-credentials.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
@@ -14,6 +15,7 @@ import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
 import { addAttachCommands } from './attach.ts';
+import { withStoreOptions } from './store-options.ts';
 
 const ZONE = 'name of a zone or an attached cluster';
 const BACKUP = 'backup name, a unique part of it, or "latest"';
@@ -37,6 +39,10 @@ export function addEtcdCommands(program: CliCommand): void {
       .option('--keep-daily <count>', "set the zone's retention rule: daily backups to keep", count)
       .option('--keep-weekly <count>', "set the zone's retention rule: weekly backups to keep", count)
       .option('--keep-monthly <count>', "set the zone's retention rule: monthly backups to keep", count)
+      .option(
+        '--strict',
+        'fail, but keep the backup, if it is only partly proven or the cluster has lost much content',
+      )
       .description('back up etcd, verify the backup by restoring it, and delete expired backups')
       .example('etcd backup zone03', 'Back up now')
       .example(
@@ -103,12 +109,12 @@ function count(text: string): number {
 }
 
 function addBackupCommands(etcd: CliCommand): void {
-  etcd
-    .command('backups')
+  withStoreOptions(etcd.command('backups'))
     .argument('<zone>', ZONE)
-    .option('--replica', 'list the copies in the replica instead')
+    .addOption(new Option('--replica', 'list the copies in the replica instead').conflicts('store'))
     .description("list a zone's backups, their verification state and the retention rules that keep them")
     .example('etcd backups zone03')
+    .example('etcd backups prod --store s3://acme-etcd', 'List them on a new machine')
     .action(commandAction(list));
   etcd
     .command('pin')
@@ -127,9 +133,15 @@ function addBackupCommands(etcd: CliCommand): void {
     .action(commandAction(unpin));
 }
 
-async function list(output: Output, name: string, options: { readonly replica?: true }): Promise<void> {
+async function list(
+  output: Output,
+  name: string,
+  options: StoreOptions & { readonly replica?: true },
+): Promise<void> {
   if (options.replica) return listCopies(output, name);
-  const { loadContext } = await import('../../../connections/contexts.ts');
+  const { contextOfStoreOptions } = await import('../../../connections/store-options.ts');
+  const { isAttachedClusterName } = await import('../../../domain/attached-cluster.ts');
+  const { contentLossText, lossPinsOf } = await import('../../../domain/etcd/content-loss.ts');
   const { withSnapshotHashes } = await import('../../../planning/compat/json-fields.ts');
   const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
@@ -138,7 +150,7 @@ async function list(output: Output, name: string, options: { readonly replica?: 
   const { previewRetentionAfterNextBackup } =
     await import('../../../planning/operations/etcd-backup-restore.ts');
   const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
-  const context = loadContext();
+  const context = await contextOfStoreOptions(options);
   const zone = await findZoneOfBackups(name, context);
   const [backups, retention, drills] = await Promise.all([
     listZoneBackups(context, zone),
@@ -147,14 +159,15 @@ async function list(output: Output, name: string, options: { readonly replica?: 
   ]);
   const { keep } = previewRetentionAfterNextBackup(backups, retention);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
+  const isAttached = isAttachedClusterName(zone);
   const rows = backups.map((one) => [
-    ...backupColumns(one),
+    ...backupColumns(one, isAttached),
     keptBy.get(one.backup) ?? 'no rule: deleted after the next proven backup',
   ]);
   const head = [
     'backup',
     'state',
-    'recovery set',
+    isAttached ? 'encrypted' : 'recovery set',
     'revision',
     'keys',
     'size',
@@ -175,7 +188,8 @@ async function list(output: Output, name: string, options: { readonly replica?: 
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
     `Retention: ${retentionRulesText(retention.rules)}, and all pinned backups`,
     ...lines,
-    ...drillLines(zone, drills),
+    ...(isAttached ? [] : drillLines(zone, drills)),
+    ...lossPinsOf(retention).map((loss) => `warning: ${contentLossText(zone, loss)}`),
   ];
   output.result(
     { format: 'backups/1', zone, retention, drills, backups: backups.map(withSnapshotHashes), ...replica },
@@ -183,10 +197,13 @@ async function list(output: Output, name: string, options: { readonly replica?: 
   );
 }
 
-const backupColumns = ({ backup, state, hasRecoverySet, startedAt, snapshot, proofs }: Backup): string[] => [
+const backupColumns = (
+  { backup, state, hasRecoverySet, startedAt, snapshot, proofs }: Backup,
+  isAttached: boolean,
+): string[] => [
   backup,
   state,
-  hasRecoverySet === true ? 'yes' : 'no',
+  (isAttached ? snapshot?.encryption : hasRecoverySet) ? 'yes' : 'no',
   snapshot?.lastRevision ?? '',
   snapshot?.keys ?? '',
   snapshot === undefined ? '' : formatMegabytes(snapshot.bytes),

@@ -3,10 +3,10 @@ import { formatMegabytes } from '../../../planning/text/table.ts';
 import type { DownloadOptions } from '../../etcd/download.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
+import { withStoreOptions } from './store-options.ts';
 
 export function addDownloadCommand(etcd: CliCommand): void {
-  etcd
-    .command('download')
+  withStoreOptions(etcd.command('download'))
     .argument('<name>', 'name of a zone, or of a cluster that is or was attached')
     .argument('<backup>', 'backup name, a unique part of it, or "latest"')
     .argument('<file>', 'file to create')
@@ -14,8 +14,6 @@ export function addDownloadCommand(etcd: CliCommand): void {
       '--key-file <file>',
       'key of an encrypted backup (default: the one that the cluster is attached with)',
     )
-    .option('--store <url>', "read from s3://BUCKET, without a context (default: the context's store)")
-    .option('--store-endpoint <url>', 'URL of the S3-compatible service of --store (default: AWS)')
     .description('download a backup as a plain snapshot for "etcdutl snapshot restore"')
     .example('etcd download prod latest snapshot.db', 'Download the latest proven backup')
     .example(
@@ -35,6 +33,7 @@ async function download(
   const { downloadBackupToFile } = await import('../../etcd/download.ts');
   const result = await downloadBackupToFile({ ...options, name, selector, file });
   const { backup, state, bytes, etcdVersion } = result;
+  for (const warning of result.warnings) output.progress(`warning: ${warning}`);
   if (state !== 'proven') output.progress(`warning: ${backup} is ${state}`);
   output.result(
     { format: 'downloaded-backup/1', ...result },

@@ -57,10 +57,21 @@ export async function openSnapshot(
 }
 
 function checkUsage(snapshot: string, [program]: readonly string[], options: OpenOptions): void {
-  if (options.storeEndpoint !== undefined && !snapshot.startsWith('s3://'))
-    throw new ClientError('usage', `Cannot use --store-endpoint with "${snapshot}"`, {
-      expectation: 'an s3:// URL',
+  const { zone, store, storeEndpoint, storeRegion, storeCacert } = options;
+  if (zone === undefined && store !== undefined)
+    throw new ClientError('usage', 'Cannot use --store without --zone', {
+      expectation: 'the name of the zone or cluster in --zone',
     });
+  const given = {
+    '--store-endpoint': storeEndpoint,
+    '--store-region': storeRegion,
+    '--store-cacert': storeCacert,
+  };
+  for (const [flag, value] of Object.entries(given))
+    if (value !== undefined && zone === undefined && !snapshot.startsWith('s3://'))
+      throw new ClientError('usage', `Cannot use ${flag} with "${snapshot}"`, {
+        expectation: 'an s3:// URL',
+      });
   if (program === undefined) return;
   if (options.export !== undefined)
     throw new ClientError('usage', `Cannot both export a namespace and run "${program}"`, {
@@ -86,12 +97,16 @@ const summaryText = ({
   hasChecksum,
   kubernetesVersion,
   objects,
+  otherKeys,
 }: SnapshotSummary): string =>
   [
     `Revision:   ${revision}`,
     `Size:       ${formatMegabytes(bytes)}, ${keys} keys`,
     `Checksum:   ${hasChecksum ? 'correct' : "none, as in a member's db file; the database's structure is intact"}`,
     `Kubernetes: ${kubernetesVersion ?? 'version not recorded'}`,
+    ...otherKeys.map(
+      ({ prefix, count }) => `Left out:   ${count} keys below ${prefix}, which the API server does not serve`,
+    ),
     '',
     formatTable(
       ['namespace', 'kind', 'objects'],
@@ -124,6 +139,8 @@ const runAgainst = (
   signal: AbortSignal,
 ): Promise<ExitCode> =>
   opened.serve(async (served) => {
+    for (const { prefix, count } of opened.summary.otherKeys)
+      output.progress(`warning: the API server does not serve the ${count} keys below ${prefix}`);
     for (const { kind, first, reason } of await served.spotCheck())
       output.progress(`warning: cannot read objects such as ${kind} ${first.join()}: ${reason}`);
     const executable = await resolveExecutable(program, served.apiServerVersion, (line) =>

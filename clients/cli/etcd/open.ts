@@ -1,15 +1,18 @@
 /** `zonewright etcd open`: reads any Kubernetes etcd snapshot on this machine. */
-import { InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import type { OpenOptions } from './open-snapshot.ts';
 import { commandAction } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
+import { withStoreOptions } from './store-options.ts';
 
 export function addOpenCommand(etcd: CliCommand): void {
-  etcd
-    .command('open')
+  withStoreOptions(
+    etcd.command('open'),
+    "with --zone, read from s3://BUCKET[/FOLDER] without a context (default: the context's store)",
+  )
     .argument(
       '<snapshot>',
-      "snapshot file (may be compressed), a member's db file, s3:// URL, or with --zone a backup",
+      "snapshot file or an archive that holds one, a member's db file, s3:// URL, or with --zone a backup",
     )
     .argument('[command...]', 'after --, a command to run with KUBECONFIG set to a temporary API server')
     .option('--export <namespace>', 'print the objects of this namespace as YAML for kubectl apply')
@@ -19,7 +22,6 @@ export function addOpenCommand(etcd: CliCommand): void {
       'open a backup of this zone or attached cluster: its name, a unique part of it, or "latest"',
     )
     .option('--key-file <file>', 'key that zonewright encrypted the backup with')
-    .addOption(new Option('--store-endpoint <url>', 'S3-compatible server of an s3:// URL').conflicts('zone'))
     .option(
       '--kubernetes-version <version>',
       "version of the API server (default: one at least as new as the snapshot's)",

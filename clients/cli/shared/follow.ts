@@ -11,7 +11,9 @@ import { openProgressScreen } from '../../terminal/screen.ts';
 /** Follows the operation, and prints its Temporal UI link and its steps on stderr. */
 export async function followOperation<R>(
   operation: OperationHandle<R>,
-  options: FollowOptions = {},
+  options: FollowOptions & {
+    /** Stops following when it rejects, and its error is thrown. */ readonly givenUp?: Promise<never>;
+  } = {},
   presenter?: OperationPresenter,
 ): Promise<FollowOutcome<R>> {
   if (options.detach === true) return { operation: operation.id, state: 'running' };
@@ -28,8 +30,14 @@ export async function followOperation<R>(
     screen = ownScreen ?? openProgressScreen(options.plain);
   };
   try {
-    return await operation.follow({ signal: stop.signal, onRun, onState: (state) => screen?.show(state) });
+    const following = operation.follow({
+      signal: stop.signal,
+      onRun,
+      onState: (state) => screen?.show(state),
+    });
+    return await Promise.race([following, ...(options.givenUp ? [options.givenUp] : [])]);
   } finally {
+    stop.abort();
     cancelTimer?.();
     process.off('SIGINT', interrupt);
     screen?.end();

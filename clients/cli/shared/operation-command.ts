@@ -88,7 +88,14 @@ function setAction<A extends readonly unknown[]>(
       const { performOperation } = await import('./perform.ts');
       const given = args.at(-1) as StartOptions;
       const options = isPlanOnly ? { plan: true, svg: given.svg } : given;
-      return performOperation(output, options, (sources) => prepare(sources, ...args));
+      const { ATTACHED_CLUSTER_OPERATIONS, isAttachedClusterName } =
+        await import('../../../domain/attached-cluster.ts');
+      const cluster = String(args[0]);
+      const mayBeCluster =
+        isAttachedClusterName(cluster) &&
+        ATTACHED_CLUSTER_OPERATIONS.some((type) => [types].flat().includes(type));
+      const target = mayBeCluster ? { cluster, isBackup: types === 'EtcdBackupRestore' } : undefined;
+      return performOperation(output, options, (sources) => prepare(sources, ...args), target);
     }),
   );
 }

@@ -24,15 +24,31 @@ export type OperationRequestBuilder<A extends readonly unknown[]> = (
   ...args: A
 ) => Promise<OperationRequests>;
 
+/** The zone or attached cluster that a command names, if its operation can serve an attached cluster. */
+export interface PossibleCluster {
+  readonly cluster: string;
+  readonly isBackup: boolean;
+}
+
 export async function performOperation(
   output: Output,
   options: StartOptions,
   prepare: (sources: RequestDependencies) => Promise<OperationRequests>,
+  target?: PossibleCluster,
 ): Promise<ExitCode> {
   const asker = { actor: currentUserIdentity(), ...parseStartOptions((name) => optionValue(options, name)) };
   const cadence = cadenceFromOptions(options);
   return withSources(output, async (sources) => {
     const invocation: CliInvocation = { output, sources, asker, options };
+    if (
+      target &&
+      (await (await import('../../serve/one-shot.ts')).isOneShot(sources.context, target.cluster))
+    )
+      return (await import('./one-shot.ts')).performOneShot({ ...invocation, ...target }, async (own) => {
+        const request = [await prepare(own)].flat()[0] as OperationRequest;
+        if (options.plan === true) return showPlans(output, [request]);
+        return request.already === undefined ? request : showAlreadyDone(output, request);
+      });
     const requests = [await prepare(sources)].flat();
     const [only, ...others] = requests;
     if (options.svg && only?.drawing) {
@@ -46,15 +62,17 @@ export async function performOperation(
     if (options.plan === true) return showPlans(output, requests);
     if (only === undefined || others.length > 0) return performAll(invocation, requests);
     if (cadence !== undefined) return schedule(invocation, only, cadence);
-    if (only.already !== undefined) {
-      output.result({ format: 'outcome/1', operation: null, state: 'done', result: only.already }, only.plan);
-      return EXIT.done;
-    }
+    if (only.already !== undefined) return showAlreadyDone(output, only);
     await approvePlans(invocation, requests);
     return reportOutcome(output, await startAndFollowOperation(invocation, only), options, (result) =>
       only.done(result),
     );
   });
+}
+
+function showAlreadyDone(output: Output, { already, plan }: OperationRequest): ExitCode {
+  output.result({ format: 'outcome/1', operation: null, state: 'done', result: already }, plan);
+  return EXIT.done;
 }
 
 /** Reads an option by its flag name; commander stores it in camel case. */

@@ -59,10 +59,15 @@ export async function loadStandIns(engine: ContainerEngine, images: readonly str
 }
 
 /** Builds the checkout's Dockerfile. Its `npm ci` uses the host's network, npm cache and extra CA certificates. */
-export async function buildImage(engine: ContainerEngine, target: string, image: string): Promise<void> {
+export async function buildImage(
+  engine: ContainerEngine,
+  target: string,
+  image: string,
+  more: readonly string[] = [],
+): Promise<void> {
   const cache = (await run('npm', ['config', 'get', 'cache'], process.env)).trim();
   mkdirSync(cache, { recursive: true });
-  const flags = ['--network=host', '--layers=false', `--volume=${cache}:/root/.npm`];
+  const flags = ['--network=host', '--layers=false', `--volume=${cache}:/root/.npm`, ...more];
   const certificates = process.env['NODE_EXTRA_CA_CERTS'];
   if (certificates !== undefined && existsSync(certificates))
     flags.push(`--volume=${certificates}:/tools/extra-ca.crt:ro`);

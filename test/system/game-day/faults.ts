@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { DescribeSubnetsCommand } from '@aws-sdk/client-ec2';
 import { awsProxy, sandbox } from '../cli.ts';
-import { machinesOf, powerCut, withEc2 } from '../machines.ts';
-import { mustRun, read, record, ZONE } from './commands.ts';
+import { machinesOf, powerCut, withEc2, emptyEtcd } from '../machines.ts';
+import { mustRun, read, record, ZONE, runAs } from './commands.ts';
 import { killServe, serve } from './control-plane.ts';
 
 const recordRequest = (method, path, body) =>
@@ -119,6 +119,13 @@ export const DISASTERS = {
   'etcd loses its quorum': async (day) => {
     const directors = [...(await machinesOf(ZONE))].filter(([name]) => /^director-[12]$/.test(name));
     await Promise.all(directors.map((one) => stop(day, one)));
+  },
+  'etcd is emptied': async (day) => {
+    const [name, director] = await oneOf('director', day);
+    record(`# on ${name}: etcdctl del --prefix /registry/`);
+    await emptyEtcd(director);
+    const { stderr } = await runAs('alice', `etcd backup ${ZONE}`);
+    assert.match(stderr, /etcd (has been emptied|holds another cluster)/);
   },
   'a worker node hangs': FAULTS['a worker node hangs'],
 };

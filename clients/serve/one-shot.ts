@@ -1,0 +1,140 @@
+/**
+ * Runs one command for an attached cluster without `serve`: on a Temporal that keeps its state in memory, and with the
+ * workers in this process. Only the bucket outlives the command, so the next one can run on any machine.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { constants, getPriority, setPriority } from 'node:os';
+import { modulePath } from '../../bin/installation.ts';
+import { readAttachment } from '../../connections/attachments.ts';
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
+import type { OneShotWorkers, StartOneShotWorkers } from '../../connections/one-shot.ts';
+import type { TemporalSession } from '../../connections/session.ts';
+import { readDocument } from '../../connections/zone-store.ts';
+import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { zoneLockDocumentKey } from '../../domain/lock/fence.ts';
+import { lockStateSchema } from '../../domain/lock/leases.ts';
+import { readClusterRecord } from '../../planning/etcd/attached-clusters.ts';
+import { createProgressEstimator, obtainAllTools } from '../../toolchain/index.ts';
+import { embeddedTemporalProcess } from './processes.ts';
+import { SupervisedProcess } from './supervised-process.ts';
+import { keepHeapSmall } from '../../connections/small-heap.ts';
+import { mayBeServed } from '../../connections/temporal-probe.ts';
+
+const STORE_CHECK_MS = 10_000;
+/** The workflow would retry for a day, but no operator is watching a one-shot command. */
+const STORE_OUTAGE_MS = MINUTE;
+const LOCK_RELEASE_MS = 5_000;
+
+/** True if a command for this zone or cluster has to start what it needs. */
+export async function isOneShot(context: ZonewrightContext, name: string): Promise<boolean> {
+  if (!isAttachedClusterName(name) || readAttachment(context.name, name) === undefined) return false;
+  return process.env['ZONEWRIGHT_ONE_SHOT'] === '1' || !(await mayBeServed(context));
+}
+
+export class OneShot {
+  readonly #context: ZonewrightContext;
+  readonly #cluster: string;
+  readonly #report: (line: string) => void;
+  readonly #stopping = new AbortController();
+  readonly #failed = Promise.withResolvers<never>();
+  #started: Promise<TemporalSession> | undefined;
+  #temporal: SupervisedProcess | undefined;
+  #session: TemporalSession | undefined;
+  #workers: OneShotWorkers | undefined;
+  /** Rejects if the operation cannot end: Temporal or a worker has failed, or the bucket stays down. */
+  readonly failed: Promise<never> = this.#failed.promise;
+
+  constructor(context: ZonewrightContext, cluster: string, report: (line: string) => void) {
+    this.#context = context;
+    this.#cluster = cluster;
+    this.#report = report;
+    this.failed.catch(() => undefined);
+  }
+
+  /** Starts Temporal and the workers on the first call. */
+  session(): Promise<TemporalSession> {
+    return (this.#started ??= this.#start());
+  }
+
+  async #start(): Promise<TemporalSession> {
+    // etcd and the API server come first. The programs that this process starts inherit its priority.
+    setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+    keepHeapSmall();
+    const onProgress = createProgressEstimator((line) => this.#report(`tools: ${line}`));
+    const tools = await obtainAllTools(['temporal', 'etcd', 'etcdutl'], { onProgress });
+    const temporal = {
+      address: `127.0.0.1:${await findFreeLocalPort()}`,
+      namespace: 'default',
+      embedded: true,
+    };
+    const context = { ...this.#context, temporal };
+    const lines: string[] = [];
+    this.#temporal = new SupervisedProcess(
+      embeddedTemporalProcess(context, tools.temporal, 'memory'),
+      (line) => lines.push(line),
+    );
+    // These take seconds to load, which Temporal needs for its start too. `clients/` must not import `workers/`.
+    const [, { startOneShotWorkers }, { connectTemporal }, { setUpTemporalNamespace }] = await Promise.all([
+      this.#temporal.start().catch((error: unknown) => {
+        for (const line of lines) this.#report(line);
+        throw error;
+      }),
+      import(pathToFileURL(modulePath('workers/one-shot.ts')).href) as Promise<{
+        startOneShotWorkers: StartOneShotWorkers;
+      }>,
+      import('../../connections/temporal.ts'),
+      import('../setup/temporal.ts'),
+    ]);
+    this.#session = { context, client: await connectTemporal(context) };
+    this.#watch().catch(this.#failed.reject);
+    await setUpTemporalNamespace(this.#session.client);
+    this.#workers = await startOneShotWorkers(this.#session, this.#cluster);
+    this.#workers.failed.catch(this.#failed.reject);
+    return this.#session;
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#stopping;
+    const readRecord = () =>
+      withAws(this.#context, (aws) => readClusterRecord(aws, this.#context.store.bucket, this.#cluster));
+    for (let answeredAt = Date.now(); await sleep(STORE_CHECK_MS, true, { signal }).catch(() => false);) {
+      const { lastExit } = this.#temporal?.status ?? {};
+      if (lastExit !== undefined)
+        throw new ClientError('failed', `The temporary Temporal ${lastExit}; run the command again`);
+      try {
+        await readRecord();
+        answeredAt = Date.now();
+      } catch (cause) {
+        if (Date.now() - answeredAt < STORE_OUTAGE_MS) continue;
+        const message = `The bucket "${this.#context.store.bucket}" has been unusable for a minute; run the command again`;
+        throw new ClientError('failed', message, { cause });
+      }
+    }
+  }
+
+  /** Lets the lock manager record a release. The next restore would otherwise wait a minute for late requests. */
+  async waitForLockRelease(): Promise<void> {
+    const lock = { bucket: this.#context.store.bucket, key: zoneLockDocumentKey(this.#cluster) };
+    for (const deadline = Date.now() + LOCK_RELEASE_MS; Date.now() < deadline; await sleep(100)) {
+      const state = await withAws(this.#context, (aws) =>
+        readDocument(aws, lock, lockStateSchema, 'fence'),
+      ).catch(() => undefined);
+      if (state === undefined || state.holders.length === 0) return;
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#started?.catch(() => undefined);
+    // Workers that have lost their Temporal would wait for it.
+    await Promise.race([this.#workers?.stop(), sleep(20_000, undefined, { ref: false })]);
+    await this.#session?.client.connection.close();
+    // Its state is in memory, so it has nothing to save.
+    await this.#temporal?.stop(0);
+  }
+}

@@ -1,0 +1,55 @@
+/** Which backup `latest` stands for, and what a user should know before relying on a backup. */
+import { contentsOf, isProven, type Backup } from './catalogue.ts';
+import type { LossPin } from './content-loss.ts';
+
+/** Releases before 0.5.0 did not mark a safety backup, but named it after the restore. */
+const isSafetyBackup = ({ backup, claim }: Backup): boolean =>
+  claim?.safety === true || backup.startsWith('restore-');
+
+/**
+ * Returns the newest backup that passed every check. A safety backup holds the state that a restore discarded, so it is
+ * chosen only if there is no other.
+ *
+ * @param backups latest first
+ */
+export function latestBackup(backups: readonly Backup[]): Backup | undefined {
+  const proven = backups.filter(({ state }) => state === 'proven');
+  return proven.find((one) => !isSafetyBackup(one)) ?? proven[0];
+}
+
+/** Names the backups that the user may need more than the one that `latest` has chosen. */
+export function latestBackupWarnings(
+  chosen: Backup,
+  backups: readonly Backup[],
+  losses: readonly LossPin[],
+): string[] {
+  const at = backups.indexOf(chosen);
+  const newer = backups.slice(0, at).find((one) => isProven(one) || one.state === 'unproven');
+  const older = new Set(backups.slice(at + 1).map(({ backup }) => backup));
+  return [
+    ...losses
+      .filter(({ backup }) => older.has(backup))
+      .map(({ backup, reason }) => `${reason}; ${backup} is the last backup from before that`),
+    ...(newer === undefined
+      ? []
+      : [
+          `${newer.backup} is newer than ${chosen.backup}, but ${newer.state === 'proven' ? 'the safety backup of a restore' : newer.state}`,
+        ]),
+  ];
+}
+
+/** False only if the backup's proof has listed all namespaces, and this one is not among them. */
+export function mayHaveNamespace(backup: Backup, namespace: string): boolean {
+  const contents = contentsOf(backup);
+  return contents === undefined || contents.unlisted !== undefined || contents.namespaces.includes(namespace);
+}
+
+/** Says where to look for a namespace that `chosen` does not have. @param backups latest first */
+export function whereNamespaceIs(namespace: string, chosen: Backup, backups: readonly Backup[]): string {
+  const others = backups.filter((one) => one !== chosen && isProven(one) && mayHaveNamespace(one, namespace));
+  const found = others.find((one) => contentsOf(one)?.namespaces.includes(namespace));
+  if (found !== undefined) return `the newest backup that has it is ${found.backup}, of ${found.startedAt}`;
+  return others[0] === undefined
+    ? 'no other proven backup has it'
+    : `the proofs of ${others.length} other backups do not list all namespaces; the newest of them is ${others[0].backup}`;
+}

@@ -1,0 +1,25 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import project from '../../package.json' with { type: 'json' };
+import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
+
+/** Unpacks the package. Its dependencies are linked from the checkout into `modules`, so no registry is needed. */
+export function unpack(tarball: string, folder: string, modules: string): void {
+  mkdirSync(folder, { recursive: true });
+  execFileSync('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1']);
+  for (const name of Object.keys(project.dependencies)) {
+    mkdirSync(dirname(join(modules, name)), { recursive: true });
+    symlinkSync(join(CHECKOUT, 'node_modules', name), join(modules, name));
+  }
+}
+
+/** Packs the checkout and installs it below `home`. Returns the path of the `zonewright` command. */
+export function installPackage(home: string): string {
+  const [copy, installed] = [join(home, 'checkout'), join(home, 'zonewright')];
+  copyCheckout(copy);
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
+  const env = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}`, HOME: home };
+  unpack(pack(copy, env), installed, join(installed, 'node_modules'));
+  return join(installed, project.bin.zonewright);
+}
