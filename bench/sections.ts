@@ -216,7 +216,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   backup: {
     method:
-      "Backs up an etcd with 400 MB of random values, which do not compress, to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",
+      "Backs up an etcd with 400 MB of values, which compress to a fifth, to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",
     tables: [
       {
         head: ['', 'zonewright', 'baseline'],

@@ -38,6 +38,12 @@ export async function prepareSnapshotFile(
   // A running member locks its file, and etcdutl would wait for that lock. A file without a checksum is therefore copied.
   if (isDatabase(head) && describeDatabase(head, size).hasChecksum)
     return { path: source, bytes: size, hasChecksum: true };
+  if (isDatabase(head)) {
+    await requireDiskSpace(workDir, 2 * size);
+    const path = join(workDir, 'member.db');
+    await pipeline(readFileInChunks(source), createWriteStream(path, { mode: 0o600 }), { signal });
+    return { path, ...describeDatabase(await readHead(path), (await stat(path)).size) };
+  }
   const search = new Search(workDir, Math.max(1024 * MEBIBYTE, 50 * size), keys, signal);
   const content = readFileInChunks(source);
   await search.visit({ content, path: source }, 0).finally(() => content.destroy());
@@ -45,7 +51,7 @@ export async function prepareSnapshotFile(
 }
 
 /** Reads the beginning of a file, padded with zeros. */
-export async function readHead(path: string): Promise<Buffer> {
+async function readHead(path: string): Promise<Buffer> {
   const handle = await open(path);
   try {
     return (await handle.read({ buffer: Buffer.alloc(HEAD_BYTES), position: 0 })).buffer;

@@ -51,7 +51,9 @@ async function measure({ repeat, say }: BenchOptions): Promise<readonly Measurem
     const manifest = manifestOfZone(bucket);
     const name = { bucket, key: manifestKey(manifest.zone) };
     await putObject(s3, name, JSON.stringify(manifest), undefined, new AbortController());
-    for (let n = 0; n < MEGABYTES; n++) await etcd.client.put(`key-${n}`).value(randomBytes(1_000_000));
+    // Each value is a fifth random, so that it compresses about as Kubernetes objects do.
+    for (let n = 0; n < MEGABYTES; n++)
+      await etcd.client.put(`key-${n}`).value(Buffer.alloc(1_000_000, randomBytes(200_000)));
     for (let round = 1; round <= repeat; round++) {
       measureBackups(figures, etcd.folder, {
         access: etcd.access,
