@@ -59,6 +59,10 @@ export interface Backup {
   readonly unreadable?: readonly string[];
 }
 
+/** Releases before 0.5.0 did not mark a safety backup, but named it after the restore. */
+export const isSafetyBackup = ({ backup, claim }: Backup): boolean =>
+  claim?.safety === true || backup.startsWith('restore-');
+
 /** What a backup holds, if one of its proofs has listed that. */
 export const contentsOf = ({
   proofs = [],

@@ -1,6 +1,6 @@
 /** Notices that a cluster has lost much of its content, and pins the last backup from before the loss. */
 import { DAY } from '../durations.ts';
-import { contentsOf, isProven, type Backup } from './catalogue.ts';
+import { contentsOf, isProven, type Backup, isSafetyBackup } from './catalogue.ts';
 import type { RetentionRecord } from './retention-record.ts';
 import { CLOCK_TOLERANCE_MS } from './backup-times.ts';
 
@@ -74,8 +74,9 @@ export function withLossesPinned(
   backups: readonly Backup[],
   now: number,
 ): RetentionRecord {
+  // A safety backup holds a state that a restore has already replaced.
   const unchecked = backups
-    .filter(isProven)
+    .filter((one) => isProven(one) && !isSafetyBackup(one))
     .filter(
       ({ startedAt }) =>
         startedAt > (record.contentCheck?.upTo ?? '') && Date.parse(startedAt) <= now + CLOCK_TOLERANCE_MS,

@@ -1,10 +1,6 @@
 /** Which backup `latest` stands for, and what a user should know before relying on a backup. */
-import { contentsOf, isProven, type Backup } from './catalogue.ts';
+import { contentsOf, isProven, type Backup, isSafetyBackup } from './catalogue.ts';
 import type { LossPin } from './content-loss.ts';
-
-/** Releases before 0.5.0 did not mark a safety backup, but named it after the restore. */
-const isSafetyBackup = ({ backup, claim }: Backup): boolean =>
-  claim?.safety === true || backup.startsWith('restore-');
 
 /**
  * Returns the newest backup that passed every check. A safety backup holds the state that a restore discarded, so it is

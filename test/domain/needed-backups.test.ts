@@ -123,6 +123,15 @@ for (const [what, build, pinned] of [
     (b) => b.add('a', { state: 'partly proven' }).add('b', { ...EMPTIED, state: 'partly proven' }),
     ['a'],
   ],
+  [
+    'a restore has repaired the loss',
+    (b) =>
+      b
+        .add('a')
+        .add('b', { ...EMPTIED, safety: true, retains: false })
+        .add('c'),
+    [],
+  ],
   ['a fifth is deleted', (b) => b.add('a').add('b', { objects: 800, applications: 500 }), []],
   [
     'a few objects of a tiny cluster are deleted',
@@ -144,7 +153,7 @@ for (const [what, build, pinned] of [
     [],
   ],
 ] as const)
-  test(`if ${what}, ${pinned.join(' and ') || 'nothing'} is pinned`, () =>
+  test(`if ${what}, the check pins ${pinned.join(' and ') || 'nothing'}`, () =>
     assert.deepEqual(build(new Bucket()).pinned, pinned));
 
 test("a user's pin stays the user's", () => {
