@@ -1,7 +1,7 @@
 /** What must be true whenever a zone has settled. It uses only the CLI, kubectl and HTTP. */
 import assert from 'node:assert/strict';
 import { inventory, OUTLIVES_ZONE, until } from '../cli.ts';
-import { kubectl, mustRun, read, ZONE } from './commands.ts';
+import { kubectl, mustRun, read, ZONE, runAs } from './commands.ts';
 import { HEALTH_URL } from './control-plane.ts';
 
 const namesOf = (objects) => objects.map(({ metadata }) => metadata.name).toSorted();
@@ -52,7 +52,13 @@ export async function checkZone(day) {
 export async function checkBackupsContinue() {
   assert.deepEqual((await read(`zone health ${ZONE} --json`)).warnings, []);
   const since = new Date(Date.now() - 30_000).toISOString();
-  await mustRun(`schedule trigger backup-${ZONE}`);
+  const trigger = async () => {
+    const { code, stderr } = await runAs('alice', `schedule trigger backup-${ZONE}`);
+    // The schedule may just have started a backup by itself.
+    return stderr.includes('is still running') ? undefined : { code, stderr };
+  };
+  const { code, stderr } = await until('the schedule to be free', 120, trigger, 5_000);
+  assert.equal(code, 0, stderr);
   const isCopied = async () => {
     const { copies } = await read(`etcd backups ${ZONE} --replica --json`);
     return copies.some(
