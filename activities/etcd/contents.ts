@@ -2,7 +2,7 @@
 import type { Etcd3 } from 'etcd3';
 import type { BackupContents } from '../../domain/etcd/backup.ts';
 import { parseRegistryKey } from '../../domain/objects/registry-keys.ts';
-import { keysBelow } from '../snapshot/registry.ts';
+import { keysBelow } from './keys.ts';
 
 const PREFIX = '/registry/';
 /** Kinds whose number follows the load or the time of day. */

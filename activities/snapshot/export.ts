@@ -8,7 +8,7 @@ import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
 import { readBackupObjects, type Candidate } from '../objects/backup-objects.ts';
 import { findUnreadable, type SnapshotReader } from './readability.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { keysOutside } from './registry.ts';
+import { keysOutside } from '../etcd/keys.ts';
 
 export async function exportNamespace(reader: SnapshotReader, namespace: string): Promise<ExportedNamespace> {
   await requireNamespace(reader, namespace);

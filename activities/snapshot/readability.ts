@@ -7,7 +7,8 @@ import { encryptionOf, parseRegistryKey } from '../../domain/objects/registry-ke
 import { apiGroupOf, isCustomResource } from '../../domain/objects/object.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { collectionPath, type ResourceType } from '../cloud/kubernetes/collections.ts';
-import { keysBelow, readValue, type Registry, type StoredKind } from './registry.ts';
+import { readValue, type Registry, type StoredKind } from './registry.ts';
+import { keysBelow } from '../etcd/keys.ts';
 
 export interface SnapshotReader {
   readonly etcd: Etcd3;
