@@ -25,6 +25,7 @@ export interface ServiceInstanceRange extends Pick<Generation, 'generation' | 'f
  * @param generationPods all pods of the instances' generation
  * @param withEvents adds a failing pod's events to the wait reason. This is expensive, because the API server scans
  *   all events in the namespace.
+ * @param without the numbers of instances that need not be healthy
  * @throws {NotYet} while an instance is not healthy yet
  * @throws {ZonewrightError} `GateFailed` if an instance is crash-looping or its image cannot be pulled
  */
@@ -34,8 +35,10 @@ export async function requireHealthyServiceInstances(
   generationPods: readonly InstancePod[],
   health: HealthCheck,
   withEvents: boolean,
+  without: readonly number[] = [],
 ): Promise<void> {
-  const pods = await requireRunning(cluster, instances, generationPods, withEvents);
+  const wanted = new Set(instanceNumbers(instances).filter((number) => !without.includes(number)));
+  const pods = await requireRunning(cluster, instances.service, wanted, generationPods, withEvents);
   const answers = await Promise.all(pods.map((pod) => probeServiceInstance(pod.ip, health, cluster.signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
@@ -46,12 +49,11 @@ export async function requireHealthyServiceInstances(
 
 async function requireRunning(
   cluster: KubernetesClients,
-  instances: ServiceInstanceRange,
+  service: string,
+  wanted: ReadonlySet<number>,
   pods: readonly InstancePod[],
   withEvents: boolean,
 ): Promise<readonly InstancePod[]> {
-  const { service } = instances;
-  const wanted = new Set(instanceNumbers(instances));
   const here = pods.filter(({ number, isLeaving }) => wanted.has(number) && !isLeaving);
   await failIfUnrecoverable(cluster, service, here);
   const missing = wanted.size - here.filter(({ isUp }) => isUp).length;

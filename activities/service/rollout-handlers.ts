@@ -27,6 +27,7 @@ import {
 } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
+import { countRestartableInstances, countWorkingInstances } from './absent-instances.ts';
 import { deleteStrandedPods } from './dead-machines.ts';
 import { requireOthersInServices, requireOutOfServices, requireInServices } from './kubernetes-services.ts';
 
@@ -216,10 +217,12 @@ export function serviceDeregistrationHandler(
       const annotations = { [withdrawing]: null, [returning]: operation };
       await patchStatefulSet(cluster, set, { annotations, withdrawn: null });
       const routing = await readEffectiveRouting(access, plan.service);
+      const announced = Math.min(plan.announced, await countWorkingInstances(cluster, plan));
       const because =
-        (await reregisterPods(cluster, set, plan, routing)) ?? reregistrationWaitReason(plan, routing);
+        (await reregisterPods(cluster, set, plan, routing)) ??
+        reregistrationWaitReason({ ...plan, announced }, routing);
       if (because !== undefined) throw new NotYet(because, pollMs);
-      if (set.isFromManifests) await requireInServices(cluster, plan, plan.announced);
+      if (set.isFromManifests) await requireInServices(cluster, plan, announced);
       await patchStatefulSet(cluster, set, { annotations: { [returning]: null } });
     },
 
@@ -258,7 +261,7 @@ async function reregisterPods(
     : undefined;
 }
 
-/** Returns the wait reason until as many instances are registered as before and every router has loaded them. */
+/** Returns the wait reason until `announced` instances are registered and every router has loaded them. */
 function reregistrationWaitReason(plan: DeregistrationPlan, routing: ServiceRouting): string | undefined {
   const back = instanceNumbers(plan).filter((number) => routing.hosts.has(number)).length;
   const text = formatServiceInstanceRange(plan.service, plan);
@@ -323,11 +326,13 @@ export function serviceScaleDownHandler(
     async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectKubernetesClients(access.kubernetes, signal);
-      const { service, generation, up } = plan;
+      const { service, generation } = plan;
       const set = await readStatefulSet(cluster, service, generation);
       if (!set) return;
       const replicas = remainingReplicas(set, plan) + plan.count;
       if (set.replicas < replicas) await patchStatefulSet(cluster, set, { replicas });
+      await deleteStrandedPods(cluster, plan);
+      const up = Math.min(plan.up, await countRestartableInstances(cluster, plan));
       // Until the controller has observed the new replica count, it may still delete pods that look healthy.
       const isKnown = set.replicas >= replicas && set.isObserved;
       const pods = isKnown ? await listPodsToRemove(cluster, set, plan) : [];

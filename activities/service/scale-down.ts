@@ -2,6 +2,7 @@ import { NotYet } from '../../domain/errors.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { UNROUTED_ANNOTATION } from '../cloud/kubernetes/pods.ts';
 import type { ServicesAccess } from './access.ts';
+import { lostNodes } from './dead-machines.ts';
 import { checkDrainProgress } from './draining.ts';
 import { requireSafeToDeregister } from './guards.ts';
 import type { ServiceInstanceRange } from './instances.ts';
@@ -82,5 +83,7 @@ export async function deregisterAndDrain(
   if (note !== noted)
     await patchStatefulSet(cluster, set, { annotations: { [UNROUTED_ANNOTATION]: note ?? null } });
   if (because !== undefined) throw new NotYet(`${set.name}: ${because}`, pollMs);
-  if (set.isFromManifests) requireOutOfServices(pods);
+  if (!set.isFromManifests) return;
+  const lost = await lostNodes(cluster);
+  requireOutOfServices(pods.filter(({ node }) => !lost.includes(node)));
 }

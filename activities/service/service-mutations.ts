@@ -21,8 +21,18 @@ import {
   clearUndoAnnotations,
 } from './stateful-sets.ts';
 import { changeTrafficSplit, trafficMutations } from './traffic.ts';
-import { deleteStrandedPods } from './dead-machines.ts';
+import { dispensableInstances, replaceInstancesOnDeadNodes } from './absent-instances.ts';
+import { deleteStrandedPods, lostNodes } from './dead-machines.ts';
 import { stopSurplusStandIns } from './stop-stand-ins.ts';
+
+interface Growth extends ServiceInstanceRange {
+  readonly health: HealthCheck;
+  /** Do not wait for instances that have no node because one is dead. Borders of 0.4.0 and earlier ignore this. */
+  readonly despiteDeadNodes?: boolean;
+}
+
+/** How many instances were not waited for, if any. */
+type Grown = { readonly absent: number } | undefined;
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
@@ -33,7 +43,7 @@ export const serviceMutations = (access: ServicesAccess) => {
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
-      async ({ health, ...instances }: ServiceInstanceRange & { readonly health: HealthCheck }) => {
+      async ({ health, despiteDeadNodes, ...instances }: Growth): Promise<Grown> => {
         const { service, generation, first, count } = instances;
         const set = await readStatefulSet(cluster(), service, generation);
         if (!set)
@@ -45,9 +55,13 @@ export const serviceMutations = (access: ServicesAccess) => {
         if (set.replicas < replicas) await patchStatefulSet(cluster(), set, { replicas });
         const api = cluster();
         await deleteStrandedPods(api, instances);
-        await retryCheckOnPodChanges(access, instances, (pods, isLast) =>
-          requireHealthyServiceInstances(api, instances, pods, health, isLast),
-        );
+        const lost = await lostNodes(api);
+        await replaceInstancesOnDeadNodes(api, instances, lost);
+        return retryCheckOnPodChanges(access, instances, async (pods, isLast) => {
+          const without = despiteDeadNodes ? dispensableInstances(instances, pods, lost) : [];
+          await requireHealthyServiceInstances(api, instances, pods, health, isLast, without);
+          return without.length > 0 ? { absent: without.length } : undefined;
+        });
       },
     ),
 

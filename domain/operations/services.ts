@@ -76,6 +76,9 @@ export const servicesOperations = {
         short.MAX_COUNT,
         'With `rollback`: the revision number (default: the previous revision).',
       ),
+      withChecks: short.flag(
+        'With `rollback`: run the canary, the soak, the metric gate and the error check, as for a release.',
+      ),
       ...short.rolloutSettings,
       queue: short.flag('If the service is already rolling, start after that roll ends.'),
       supersede: short.flag('If the service is already rolling, undo that roll and then start.'),

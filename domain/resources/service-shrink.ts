@@ -8,7 +8,7 @@ export const serviceScaleDown = defineResourceKind({
   noun: 'scale-down of a service',
   plan: z.strictObject({
     ...instanceRangeFields,
-    /** How many of the instances to stop were running at planning time. Undo waits until that many run again. */
+    /** How many of the instances to stop were running at planning time. Undo waits for at most that many. */
     up: z.number().int().min(0),
   }),
   ref: statefulSetRef,

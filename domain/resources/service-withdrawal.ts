@@ -13,7 +13,7 @@ export const serviceDeregistration = defineResourceKind({
     ...instanceRangeFields,
     /** Minimum number of registered instances in other generations before the selected ones can be deregistered. */
     keep: z.number().int().min(0),
-    /** How many of the selected instances were registered at planning time. Undo waits until that many are again. */
+    /** How many of the selected instances were registered at planning time. Undo waits for at most that many. */
     announced: z.number().int().min(0),
   }),
   ref: statefulSetRef,

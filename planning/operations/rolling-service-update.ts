@@ -32,14 +32,21 @@ export async function prepare(
   input: ParsedShortInput<'RollingServiceUpdate'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'RollingServiceUpdate'>> {
-  const { zone, service, restart, instances, rollback, to, queue, supersede } = input;
+  const { zone, service, restart, instances, rollback, to, withChecks, queue, supersede } = input;
   for (const change of ['image', 'file', 'services'] as const)
     refuseTogether(input, [change, 'restart', 'instances', 'rollback'], what);
   if (to !== undefined && !rollback) throw invalidKey(what, 'to', to, 'only together with "rollback": true');
+  if (withChecks && !rollback)
+    throw invalidKey(what, 'withChecks', withChecks, 'only together with "rollback": true');
   const flags = { ...rollFlagsOf(input, what), ...defined({ queue, supersede }) };
   if (restart) return prepareServiceRestart(sources, zone, service, flags);
   if (instances !== undefined) return prepareServiceScale(sources, zone, service, instances, flags);
-  if (rollback) return prepareServiceRollback(sources, zone, service, { ...flags, ...defined({ to }) });
+  if (rollback)
+    return prepareServiceRollback(sources, zone, service, {
+      ...flags,
+      ...defined({ to }),
+      ...(!withChecks && { rollback }),
+    });
   const file = documentOf(input, 'services', what);
   const image = typeof input.image === 'string' ? [input.image] : input.image;
   if (file === undefined && image === undefined)

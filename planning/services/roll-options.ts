@@ -11,17 +11,20 @@ export interface RollFlags {
   readonly soak?: number;
   /** How long the roll waits at any one stage, e.g. for instances to become healthy, before it gives up. */
   readonly giveUp?: number;
+  /** Leaves out the checks of a release. */
+  readonly rollback?: true;
   /** If the service is already being rolled: `queue` waits for that roll, `supersede` aborts it first. */
   readonly queue?: boolean;
   readonly supersede?: boolean;
 }
 
 /** Converts command-line flags to validated rollout settings. @throws {InvalidInput} if a flag is invalid */
-export const parseRollFlags = ({ batch, soak, giveUp }: RollFlags): RollOptions =>
+export const parseRollFlags = ({ batch, soak, giveUp, rollback }: RollFlags): RollOptions =>
   parse(
     rollOptionsSchema,
     {
       ...(batch === undefined ? {} : { batch }),
+      ...(rollback && { rollback }),
       ...(soak === undefined ? {} : { soakSeconds: Math.round(soak / 1_000) }),
       ...(giveUp === undefined
         ? {}

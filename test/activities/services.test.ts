@@ -117,7 +117,13 @@ suite('services on a real API server and etcd', () => {
   }
 
   /** Creates the pods that the StatefulSet controller would create. */
-  async function createPods(service: string, generation: number, numbers: readonly number[], isUp = true) {
+  async function createPods(
+    service: string,
+    generation: number,
+    numbers: readonly number[],
+    isUp = true,
+    nodeName?: string,
+  ) {
     for (const number of numbers) {
       const name = `${statefulSetName(service, generation)}-${number}`;
       const labels = {
@@ -127,7 +133,7 @@ suite('services on a real API server and etcd', () => {
       const containers = [{ name: 'web', image: 'web:1' }];
       await api().core.createNamespacedPod({
         namespace: SERVICES_NAMESPACE,
-        body: { metadata: { name, labels }, spec: { containers } },
+        body: { metadata: { name, labels }, spec: { containers, ...(nodeName && { nodeName }) } },
       });
       const status = {
         phase: 'Running',
@@ -406,6 +412,72 @@ suite('services on a real API server and etcd', () => {
     await shrinks().delete(input);
     assert.deepEqual(await shrinks().describe(input), []);
   });
+
+  /** Runs `body` while the zone has a node named "dead", whose kubelet has stopped reporting. */
+  async function withDeadNode(body: () => Promise<void>): Promise<void> {
+    await api().core.createNode({ body: { metadata: { name: 'dead' } } });
+    const status = { conditions: [{ type: 'Ready', status: 'Unknown' }] };
+    await api().core.patchNodeStatus({ name: 'dead', body: { status } });
+    await body().finally(() => api().core.deleteNode({ name: 'dead' }));
+  }
+  const setPodStatus = (name: string, status: object) =>
+    api().core.patchNamespacedPodStatus({ name, namespace: SERVICES_NAMESPACE, body: { status } });
+  const UNSCHEDULABLE = { conditions: [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }] };
+  const LATER = { age: 30_000 };
+  const UNPROBED = { ...shape.health, type: 'none' } as const;
+  const podNumbers = async (service: string) =>
+    (await listInstancePods(api(), service)).map(({ number }) => number);
+
+  test('registers old instances again without waiting for one on a dead node, or an unhealthy one', () =>
+    withDeadNode(async () => {
+      await generations().create({ owner: uniqueOwner('services/back/g1'), plan: planOf('back', 1, 1) });
+      await createPods('back', 1, [1]);
+      await createPods('back', 1, [2], true, 'dead');
+      await createPods('back', 1, [3], false);
+      await route('back', [1, 2, 3, 4]);
+      const plan = { service: 'back', generation: 1, first: 1, count: 3, keep: 1, announced: 3 };
+      const input = { owner: uniqueOwner('services/back/g1/withdrawal'), plan };
+      await withdrawals().create(input);
+      await route('back', [4]);
+      await assert.rejects(withdrawals().delete(input, LATER), /waiting until 1 of back@1…3 are registered/);
+      await route('back', [1, 4]);
+      await withdrawals().delete(input, LATER);
+    }));
+
+  test('starts old instances again without waiting for one that has no node, or that crashes', () =>
+    withDeadNode(async () => {
+      await generations().create({ owner: uniqueOwner('services/again/g1'), plan: planOf('again', 1, 1) });
+      const plan = { service: 'again', generation: 1, first: 1, count: 3, up: 3 };
+      const input = { owner: uniqueOwner('services/again/g1/stop'), plan };
+      await route('again', [4]);
+      await shrinks().create(input);
+      await assert.rejects(shrinks().delete(input, LATER), /waiting until 3 of again@1…3 are running/);
+      await observe('again', 1);
+      await createPods('again', 1, [1, 2, 3], false);
+      await setPodStatus('again-g1-2', UNSCHEDULABLE);
+      const crashed = { name: 'web', image: 'web:1', imageID: '', ready: false, restartCount: 1 };
+      await setPodStatus('again-g1-3', { containerStatuses: [crashed] });
+      // No old instance works yet, so the one that has crashed still counts.
+      await assert.rejects(shrinks().delete(input, LATER), /waiting until 2 of again@1…3 are running/);
+      await setPodStatus('again-g1-1', { conditions: [{ type: 'ContainersReady', status: 'True' }] });
+      await shrinks().delete(input, LATER);
+    }));
+
+  test('replaces a new instance on a dead node, and only a rollback does without it', () =>
+    withDeadNode(async () => {
+      await generations().create({ owner: uniqueOwner('services/lost/g1'), plan: planOf('lost', 1, 1) });
+      await createPods('lost', 1, [1]);
+      await createPods('lost', 1, [2], true, 'dead');
+      const instances = { service: 'lost', generation: 1, first: 1, count: 2, health: UNPROBED };
+      const start = (despiteDeadNodes: boolean) =>
+        inActivity(() => mutations()['service.grow']({ ...instances, despiteDeadNodes }), LATER);
+      await assert.rejects(start(true), /waiting for 1 of 2 instances to run: not created yet/);
+      assert.deepEqual(await podNumbers('lost'), [1]);
+      await createPods('lost', 1, [2], false);
+      await setPodStatus('lost-g1-2', UNSCHEDULABLE);
+      await assert.rejects(start(false), /waiting for 1 of 2 instances to run/);
+      assert.deepEqual(await start(true), { absent: 1 });
+    }));
 
   test('restores the previous disruption budget on undo, and refuses to change a foreign one', async () => {
     const budgets = handlerRunner('disruption-budget', disruptionBudgetHandler(plane.access));

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { queuedChangeHash } from '../../domain/services/plan/change.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
@@ -312,5 +313,52 @@ decisionTable(
       then: 'done',
       ...rolled,
     },
+    {
+      when: 'a rollback would fail the canary, the metric gate and the error check',
+      input: {
+        restart: true,
+        spec: { ...WEB_AND_DB.web, strategy: { ...cautious, soak_seconds: 600 } },
+        options: { rollback: true },
+      },
+      answers: {
+        ...failing.answers,
+        'service.watch': ({ errors, seconds }) => (errors || seconds ? fails('GateFailed') : DEFAULT_REPLY),
+      },
+      then: 'done',
+      ...rolled,
+    },
   ],
 );
+
+const waitedFor: number[] = [];
+
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec } }, [
+  {
+    when: 'a rollback finds no node for one instance',
+    input: { options: { rollback: true } },
+    answers: {
+      'service.grow': ({ despiteDeadNodes }) => (despiteDeadNodes ? { absent: 1 } : fails('NotYet')),
+      'service.announced': ({ atLeast }) => (waitedFor.push(atLeast), DEFAULT_REPLY),
+      'service.shift': ({ onto }) => (onto ? fails('NotYet') : DEFAULT_REPLY),
+    },
+    then: 'done',
+    ...rolled,
+    check: () => assert.deepEqual(new Set(waitedFor), new Set([2])),
+  },
+  {
+    when: 'the routes stay frozen for longer than --give-up',
+    input: { options: { giveUpSeconds: 300 } },
+    answers: { 'service.drained': { frozenSince: 'noon' }, 'service.thawed': fails('NotYet') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GaveUp',
+    check: ({ cloud }) => assert.ok(cloud.calls.filter((call) => call === 'service.thawed').length < 10),
+  },
+  {
+    when: 'it is aborted after two of three old instances were lost',
+    aborted: 'service.watch',
+    answers: {
+      'service-generation.delete': ({ plan }) => (plan.keep === 1 ? DEFAULT_REPLY : fails('GateFailed')),
+    },
+    then: 'Aborted',
+  },
+]);

@@ -99,7 +99,7 @@ export async function endInterruptedRolls(
         type: 'RollingServiceUpdate',
         id: `restore-service-${service}-${zone}`,
         what: `return ${service} to its last committed version`,
-        input: { zone, bucket, service, spec, options: { soakSeconds: 0, skipGate: true } },
+        input: { zone, bucket, service, spec, options: { rollback: true } },
       }),
     );
 }

@@ -15,7 +15,7 @@ import { startServiceInstancesInBatches, drainAndStopServiceInstances } from './
 import type { RollResult } from './roll.ts';
 import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
 import { STRICT_SOAK } from '../manifest/instance-history.ts';
-import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.ts';
+import { soakSecondsOf } from '../../domain/services/plan/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import { waitUntilInstancesRegistered, waitUntilRoutersLoadDefinition } from './waits.ts';
 import { applyServiceObjects, involvesManifests, settleServiceObjects } from './manifests.ts';
@@ -86,7 +86,7 @@ async function soak(
   found: ServiceDescription,
 ): Promise<void> {
   const { zone, service, health, options, spec } = plan;
-  const seconds = options.soakSeconds ?? defaultSoakSeconds(spec.strategy);
+  const seconds = soakSecondsOf(spec.strategy, options);
   if (seconds === 0) return;
   if (!splitsTraffic(found)) return soakByPolling(operation, plan, added, health, seconds);
   const step = `watch ${formatServiceInstanceRange(service, added)}`;

@@ -105,7 +105,12 @@ export class GuardedRoll {
     });
     if (to === next.count && this.standby.length > 0) return;
     const { generations } = await operation.asStep(`announce ${text}`, () =>
-      waitUntilInstancesRegistered(operation, plan, { service, ...next, count: to }, to),
+      waitUntilInstancesRegistered(
+        operation,
+        plan,
+        { service, ...next, count: to },
+        to - this.#traffic.absent,
+      ),
     );
     this.#generations = generations;
   }
@@ -115,21 +120,29 @@ export class GuardedRoll {
     const what = `${this.#text(count)} to run and be healthy`;
     const batch = { service, generation: next.generation, first: next.first, count, health: shape.health };
     const options = { ...serviceWaitOptions(this.#plan, what), summary: `starting ${this.#text(count)}` };
-    await this.#watching(what, () => this.#operation.waitOrThrow['service.grow'](batch, options), 0);
+    const input = { ...batch, ...(this.#plan.options.rollback && { despiteDeadNodes: true }) };
+    const grown = await this.#watching(
+      what,
+      () => this.#operation.waitOrThrow['service.grow'](input, options),
+      0,
+    );
+    this.#traffic.absent = grown?.absent ?? 0;
     this.#started = count;
   }
 
   /** Stops old instances before the commit, to make room or because they must not linger. */
   async #stop(going: readonly Generation[], move: number | undefined): Promise<void> {
     const [plan, found] = [this.#plan, this.#generations];
-    if (this.#started > 0) await this.#soak(0);
+    if (this.#started > 0 && !plan.options.rollback) await this.#soak(0);
     // From here on, the old instances could not serve the share that the canary has left them.
     if (plan.canary?.steps && this.#traffic.areOldComplete) await this.#shift(undefined);
     if (this.#started > 0 && this.#serviceSteps.length > 0)
       await applyPlan(this.#operation, this.#serviceSteps.splice(0));
     this.#traffic.areOldComplete = false;
     this.#generations = withoutInstances(found, going);
-    const keep = Math.min(plan.least, registeredCount(this.#generations));
+    // A rollback does not count on the instances of the version that it replaces.
+    const reliable = plan.options.rollback ? this.#started - this.#traffic.absent : Infinity;
+    const keep = Math.min(plan.least, registeredCount(this.#generations), reliable);
     const retirement = { going, keep, drainSeconds: plan.drainSeconds, found, move };
     this.#cut.push(...(await drainAndStopServiceInstances(this.#operation, plan, retirement)));
   }

@@ -58,7 +58,8 @@ async function replace(
     }
     const staying = withoutInstances(generations, one.stop);
     // If old instances are stopped in several stages, do not wait for unhealthy ones to register.
-    const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
+    const usual = plan.moves ? Math.min(least, registeredCount(staying)) : least;
+    const keep = plan.options.rollback ? Math.min(usual, from) : usual;
     const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
     cut.push(...(await drainAndStopServiceInstances(operation, plan, retirement)));
     generations = staying;

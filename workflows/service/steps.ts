@@ -22,6 +22,8 @@ import { isEqualJson } from '../../domain/hash.ts';
 
 /** Appends the stage number to a step id, so that a roll in several stages has a separate step for each. */
 const inMove = (step: string, move: number | undefined) => (move === undefined ? step : `${step}-${move}`);
+/** An undo needs the old version to serve, but not all its instances: they may have lost their health or their node. */
+const keptByUndo = (registered: number): number => Math.min(1, registered);
 const generationStep = (service: string, generation: number) => `services/${service}/g${generation}`;
 
 /** Builds the step that allows a service on its planned nodes, if they changed. See {@link servicePlacementHandler}. */
@@ -49,7 +51,7 @@ export const servicePlacementSteps = ({
  * concurrently, then the definition if it changes. Undo runs in reverse, so routers drop a new service before it stops.
  * See {@link disruptionBudgetHandler}, {@link serviceGenerationHandler} and {@link serviceDefinitionHandler}.
  *
- * @param kept how many old instances must be registered before a rollback removes the new ones
+ * @param kept how many old instances are registered
  */
 export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): PlannedStep[] {
   const { service, object, next, definition, definedAs, drainSeconds } = plan;
@@ -72,7 +74,7 @@ export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): Plan
         count,
         drainSeconds,
         object: jsonClone(object),
-        keep: kept,
+        keep: keptByUndo(kept),
       },
     },
     ...(isDefinitionUnchanged
@@ -168,19 +170,19 @@ export const stopInstancesSteps = (
 /**
  * Builds the step that prepares more instances of an existing generation. See {@link serviceScaleUpHandler}.
  *
- * @param keep how many other instances must be registered before a rollback removes the added ones
+ * @param kept how many other instances are registered
  */
 export const addInstancesStep = (
   { zone, service, spec }: InPlaceServiceChange | RollPlan,
   { generation, first, count }: Generation,
-  keep: number,
+  kept: number,
   move?: number,
 ): PlannedStep => ({
   step: inMove(`${generationStep(service, generation)}/growth`, move),
   kind: 'service-growth',
   name: `${zone}-${service}`,
   summary: `preparing ${formatServiceInstanceRange(service, { first, count })}`,
-  plan: { service, generation, first, count, keep, drainSeconds: spec.drain_seconds },
+  plan: { service, generation, first, count, keep: keptByUndo(kept), drainSeconds: spec.drain_seconds },
 });
 
 /** Builds the step that updates the service definition. See {@link serviceDefinitionHandler}. */

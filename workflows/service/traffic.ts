@@ -8,7 +8,7 @@ import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { serviceWaitOptions } from './waits.ts';
+import { serviceWaitOptions, waitUntilInstancesRegistered } from './waits.ts';
 
 /** If a router does not confirm the way back in this time, the user is asked all the same. */
 const GO_BACK_MS = 60_000;
@@ -24,6 +24,8 @@ export class RollTraffic {
   #deregistrations: readonly PlannedStep[] = [];
   /** False once old instances have been stopped. The others might not bear all traffic, so they then share it. */
   areOldComplete = true;
+  /** How many of the new instances a rollback does without, because a node is dead. */
+  absent = 0;
   /** When every router had applied the last shift. */
   shiftedAt = 0;
 
@@ -35,9 +37,9 @@ export class RollTraffic {
 
   /** The request counts that guard the roll, if any. */
   get guard(): Pick<ReleaseWatch, 'errors'> {
-    const { service, old, definition, spec } = this.#plan;
+    const { service, old, definition, spec, options } = this.#plan;
     const threshold = spec.strategy?.error_threshold ?? DEFAULT_ERROR_THRESHOLD;
-    if (threshold === 'off' || definition.scheme === 'tcp' || old.length === 0) return {};
+    if (options.rollback || threshold === 'off' || definition.scheme === 'tcp' || old.length === 0) return {};
     return { errors: { threshold, countAs: `${this.#operation.id} ${service} ${this.#attempt}` } };
   }
 
@@ -73,8 +75,19 @@ export class RollTraffic {
     const what = `every HAProxy router to send ${percent === undefined ? '' : `${percent}% of the `}traffic to ${formatServiceInstanceRange(service, onto)}`;
     const split = { ...this.#nextSplit(percent), countAs: this.guard.errors?.countAs };
     [this.#percent, this.#state] = [percent, 'forward'];
-    await this.#operation.waitOrThrow['service.shift'](
-      { service, split, onto, ...this.#withheld() },
+    const { waitOrThrow } = this.#operation;
+    if (this.absent > 0) {
+      const atLeast = count - this.absent;
+      await waitUntilInstancesRegistered(
+        this.#operation,
+        this.#plan,
+        { service, ...onto },
+        atLeast,
+        waitOrThrow,
+      );
+    }
+    await waitOrThrow['service.shift'](
+      { service, split, ...(this.absent === 0 && { onto, ...this.#withheld() }) },
       serviceWaitOptions(this.#plan, what),
     );
     this.shiftedAt = Date.now();
@@ -90,15 +103,16 @@ export class RollTraffic {
   async goBack(): Promise<void> {
     if (this.#state !== 'forward') return;
     this.#state = 'back';
-    const [operation, { zone, service }] = [this.#operation, this.#plan];
+    const [operation, { zone, service, options }] = [this.#operation, this.#plan];
+    const giveUpMs = Math.min(GO_BACK_MS, options.giveUpSeconds * 1_000);
     const split = this.#nextSplit(this.areOldComplete ? 0 : undefined);
     const step = `return traffic to the old instances of ${service}${this.areOldComplete ? '' : ' that still run'}`;
     try {
       await operation.asStep(step, async () => {
-        await operation.undoStepsNow(this.#deregistrations, GO_BACK_MS);
+        await operation.undoStepsNow(this.#deregistrations, giveUpMs);
         await operation.mutateNonCancellable['service.shift']({ service, split, ...this.#withheld() }, step, {
           zone,
-          giveUpMs: GO_BACK_MS,
+          giveUpMs,
         });
       });
     } catch (error) {

@@ -1,7 +1,6 @@
 import type { ServiceInstanceRange } from '../../activities/service/instances.ts';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { RegistrationWaitResult, RouterWaitResult } from '../../activities/service/routing-queries.ts';
-import { DAY } from '../../domain/durations.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
@@ -40,7 +39,6 @@ export const waitUntilRoutesUnfrozen = (
         target,
         `an instance of ${target.service} to register: the service cannot be changed while it has no registered instance`,
       ),
-      giveUpMs: DAY,
       summary: `checking that ${target.service} has registered instances`,
     },
   );
@@ -64,11 +62,12 @@ export function waitUntilInstancesRegistered(
   target: ServiceWaitParams,
   instances: ServiceInstanceRange,
   atLeast: number,
+  wait: Operation['waitFor'] = operation.waitFor,
 ): Promise<RegistrationWaitResult> {
   const what = `${formatServiceInstanceRange(instances.service, instances)} to be registered and known to every HAProxy router`;
   const args = { ...instances, atLeast };
   return retryWhileFrozen(operation, target, () =>
-    operation.waitFor['service.announced'](args, serviceWaitOptions(target, what)),
+    wait['service.announced'](args, serviceWaitOptions(target, what)),
   );
 }
 

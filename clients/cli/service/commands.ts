@@ -24,7 +24,7 @@ const withRollOptions = (command: CliCommand): CliCommand =>
     )
     .option(
       '--give-up <duration>',
-      'timeout for each wait in the rollout (default: 10m)',
+      'timeout for each wait in the rollout, and in its undo (default: 10m)',
       asText(parseDuration),
     );
 
@@ -124,6 +124,10 @@ export function addServiceCommands(program: CliCommand): void {
         '--to <revision>',
         'revision number from "service history" (default: the previous revision)',
         parseCount,
+      )
+      .option(
+        '--with-checks',
+        'run the canary, the soak, the metric gate and the error check, as for a release',
       )
       .description('roll a service back to an earlier revision')
       .example('service rollback zone03 web')

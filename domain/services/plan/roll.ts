@@ -45,6 +45,8 @@ export const rollOptionsSchema = z.strictObject({
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
   /** Leaves out the service's metric gate, for a zone that has no traffic yet. */
   skipGate: z.literal(true).optional(),
+  /** Returns to a version that has served before: no canary, metric gate or error check, and no soak unless given. */
+  rollback: z.literal(true).optional(),
   /** Users are notified if the roll waits for one step for longer than this many seconds. */
   progressSeconds: z.number().int().min(1).default(120),
   /** A step of the roll fails after waiting this many seconds. A user, or the default answer, decides what follows. */
@@ -227,6 +229,9 @@ export function formatRollPlan(plan: RollPlan): string {
       (one) => `  keys       ${formatServiceCredential(one)}, generated on each node`,
     ),
     ...formatSecretsForPlan(spec).map((line) => `  ${line}`),
+    ...(plan.options.rollback
+      ? ['  rollback   no canary, metric gate or error check; --with-checks runs them']
+      : []),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
     ...objectChangeLines(spec.from, plan.former).map((line) => `  ${line}`),
     ...(spec.from

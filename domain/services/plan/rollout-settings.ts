@@ -43,6 +43,12 @@ export interface RolloutSettings {
 
 const SOAK_SECONDS = 10;
 
+/** Returns the soak time of a change. A rollback has none by default. */
+export const soakSecondsOf = (
+  strategy: ServiceStrategy | undefined,
+  { soakSeconds, rollback }: RolloutOverrides['options'],
+): number => soakSeconds ?? (rollback ? 0 : defaultSoakSeconds(strategy));
+
 /** Returns the default soak time: how long new instances must stay healthy before a roll is committed. */
 export const defaultSoakSeconds = (strategy: ServiceStrategy | undefined): number =>
   strategy?.soak_seconds ?? SOAK_SECONDS;
@@ -55,6 +61,7 @@ export interface RolloutOverrides {
     readonly batch?: CountOrPercentage | undefined;
     readonly soakSeconds?: number | undefined;
     readonly skipGate?: true | undefined;
+    readonly rollback?: true | undefined;
   };
   /** The desired number of instances. */
   readonly count: number;
@@ -75,17 +82,17 @@ export function rolloutSettingsOf({
   old,
 }: RolloutOverrides): RolloutSettings {
   assertUsableGateAddress(service, strategy.gate);
-  const canary = old.length === 0 ? undefined : canaryOf(strategy, count);
+  const canary = old.length === 0 || options.rollback ? undefined : canaryOf(strategy, count);
   const room = surgeLimitsOf(strategy, count);
   assertRoomForCanary(service, strategy, canary?.steps?.at(-1), count + room.surge - totalInstances(old));
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
     batches: cumulativeRollBatchSizes(service, count, options.batch ?? strategy.batch, canary?.count),
     ...(canary ? { canary } : {}),
-    ...(strategy.gate && !options.skipGate ? { gate: strategy.gate } : {}),
+    ...(strategy.gate && !options.skipGate && !options.rollback ? { gate: strategy.gate } : {}),
     ...(isTight ? { moves: planSurgeSteps(service, count, old, room) } : {}),
     least: count - room.missing,
-    soakSeconds: options.soakSeconds ?? defaultSoakSeconds(strategy),
+    soakSeconds: soakSecondsOf(strategy, options),
     ...(strategy.on_failure === 'roll-back' ? { onFailure: strategy.on_failure } : {}),
   };
 }

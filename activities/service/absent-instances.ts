@@ -1,0 +1,78 @@
+/** Finds the instances that a rollback, an undo or a scale-down would wait for in vain. */
+import { Context } from '@temporalio/activity';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { activityAgeMs } from '../runtime/clock.ts';
+import { lostNodes } from './dead-machines.ts';
+import { listInstancePods, type InstancePod } from './instance-pods.ts';
+import type { ServiceInstanceRange } from './instances.ts';
+import type { KubernetesClients } from './stateful-sets.ts';
+
+const isIn = ({ first, count }: ServiceInstanceRange, { number }: InstancePod): boolean =>
+  number >= first && number < first + count;
+
+/** The pods of a dead node keep their last status, so that alone does not tell. */
+const works = ({ isUp, isLeaving, node }: InstancePod, lost: readonly string[]): boolean =>
+  isUp && !isLeaving && !lost.includes(node);
+
+/** Whether a pod is on a dead node, or finds no node while one is dead. */
+const isStranded = ({ node, status }: InstancePod, lost: readonly string[]): boolean =>
+  lost.includes(node) ||
+  (lost.length > 0 &&
+    status.conditions?.some((one) => one.type === 'PodScheduled' && one.status === 'False') === true);
+
+/** The numbers of the stranded instances that a rollback can do without: at most half of the range. */
+export const dispensableInstances = (
+  range: ServiceInstanceRange,
+  pods: readonly InstancePod[],
+  lost: readonly string[],
+): number[] =>
+  pods
+    .filter((pod) => isIn(range, pod) && isStranded(pod, lost))
+    .slice(0, Math.floor(range.count / 2))
+    .map(({ number }) => number);
+
+/** How many of these running instances are able to register. */
+export async function countWorkingInstances(
+  cluster: KubernetesClients,
+  range: ServiceInstanceRange,
+): Promise<number> {
+  const lost = await lostNodes(cluster);
+  const pods = await listInstancePods(cluster, range.service, range.generation);
+  return pods.filter((pod) => isIn(range, pod) && works(pod, lost)).length;
+}
+
+/**
+ * How many of the instances that an undo restarts can be expected to run. An unhealthy one counts until another pod of
+ * its generation works, and it has either crashed or used up half of the undo's time.
+ */
+export async function countRestartableInstances(
+  cluster: KubernetesClients,
+  range: ServiceInstanceRange,
+): Promise<number> {
+  const lost = await lostNodes(cluster);
+  const pods = await listInstancePods(cluster, range.service, range.generation);
+  const serves = pods.some((pod) => works(pod, lost));
+  const isLate = activityAgeMs() > (Context.current().info.scheduleToCloseTimeoutMs || Infinity) / 2;
+  const isBroken = ({ isUp, restarts, lacksImage }: InstancePod): boolean =>
+    serves && !isUp && (restarts > 0 || lacksImage || isLate);
+  const absent = pods.filter((pod) => isIn(range, pod) && (isStranded(pod, lost) || isBroken(pod)));
+  return range.count - absent.length;
+}
+
+/** Has the StatefulSet start again the instances that are on a dead node, although they still look healthy. */
+export async function replaceInstancesOnDeadNodes(
+  cluster: KubernetesClients,
+  range: ServiceInstanceRange,
+  lost: readonly string[],
+): Promise<void> {
+  if (lost.length === 0) return;
+  const pods = await listInstancePods(cluster, range.service, range.generation);
+  for (const { name, namespace, uid } of pods.filter((pod) => isIn(range, pod) && lost.includes(pod.node)))
+    await undefinedIf404(
+      cluster.core.deleteNamespacedPod({
+        name,
+        namespace,
+        body: { gracePeriodSeconds: 0, preconditions: { uid } },
+      }),
+    );
+}
