@@ -50,7 +50,7 @@ export type Script = {
   readonly [N in keyof Responses]?: ScriptedReply<N>;
 } & { readonly [call in HandlerCall]?: Failing | InTurn<Failing | typeof DEFAULT_REPLY> };
 
-/** An abort or a cancellation that arrives while a call is running. */
+/** An abort, a cancellation or a pause that arrives while a call is running. */
 export interface Interruption {
   readonly during: string;
   /** `held` returns the number of blocked calls of `workflowId`. Resolves to the ids of the cancelled activities. */
@@ -77,6 +77,8 @@ export class Cloud {
   /** The calls that are mutations. */
   readonly changes: string[] = [];
   faults: readonly Fault[] = [];
+  /** The faults that have made a call fail. */
+  readonly struck: Fault[] = [];
   readonly #script: Readonly<Record<string, unknown>>;
   readonly #interruption: Interruption | undefined;
   #stop: Promise<readonly string[]> | undefined;
@@ -87,6 +89,10 @@ export class Cloud {
     this.world = world;
     this.#script = script;
     this.#interruption = interruption;
+  }
+
+  get wasInterrupted(): boolean {
+    return this.#stop !== undefined;
   }
 
   /** Names of all activities that operations schedule. */
@@ -103,6 +109,7 @@ export class Cloud {
     const fault = this.faults.find(
       (one) => one.call === call && one.nth === this.calls.filter((other) => other === call).length,
     );
+    if (fault) this.struck.push(fault);
     if (fault?.when === 'before its effect') fails('CloudRefused').throw();
     if (isHandlerCall(activity) || 'lease' in (input as object)) this.changes.push(call);
     if (this.#interruption?.during === call)

@@ -22,8 +22,9 @@ export interface Case<T extends OperationType = OperationType> {
   readonly asks?: Readonly<Record<string, string>>;
   /** Must match the text of the last question. */
   readonly questionText?: RegExp;
-  /** The call during which a user aborts the operation, or cancels it in the Temporal UI. */
+  /** The call during which a user aborts the operation, pauses it, or cancels it in the Temporal UI. */
   readonly aborted?: string;
+  readonly paused?: string;
   readonly cancelled?: string;
   readonly then: 'done' | FailureType;
   /** Must match the failure message. */
@@ -70,13 +71,12 @@ export function decisionTable<T extends OperationType>(setting: Setting<T>, case
       test(`${one.then === 'done' ? 'succeeds' : `fails with ${one.then}`} when ${one.when}`, async () =>
         assertOutcome(one, setting, await startCase(setting, one)));
   });
-  const usual = cases.find(({ then, aborted, cancelled }) => then === 'done' && !aborted && !cancelled);
-  if (usual) sweep(setting, usual, (one) => startCase(setting, one));
+  sweep(setting, cases, (one) => startCase(setting, one));
 }
 
 const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {
-  const { answers, asks, aborted, cancelled } = one;
-  const during = aborted ?? cancelled;
+  const { answers, asks, aborted, paused, cancelled } = one;
+  const during = aborted ?? paused ?? cancelled;
   return server.start({
     type,
     answers,
@@ -85,7 +85,7 @@ const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, 
     choices: { approve: 'approve', ...asks },
     input: { ...locationOf(type), ...input, ...one.input },
     interrupted:
-      during === undefined ? undefined : { during, by: aborted === undefined ? 'cancel' : 'abort' },
+      during === undefined ? undefined : { during, by: aborted ? 'abort' : paused ? 'pause' : 'cancel' },
   });
 };
 

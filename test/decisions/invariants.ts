@@ -29,3 +29,30 @@ export function assertManifestMatches({ manifest, things }: World, hasEnded: boo
   assert.deepEqual(without(parts, made), [], 'not in the manifest');
   if (hasEnded) assert.deepEqual(without(made, parts), [], 'in the manifest, but gone');
 }
+
+const runningMachines = (world: World, role: string): string[] =>
+  world.things
+    .filter(({ kind, ref }) => kind === 'instance' && world.stateOf(ref.id) === 'running')
+    .flatMap(({ owner }) => new RegExp(`^machines/(${role}-\\d+)/`).exec(owner.step)?.[1] ?? []);
+
+const total = (plans): number => plans.reduce((sum, { count }) => sum + count, 0);
+
+/** Why a client of the zone would get no answer. It reads only the simulated resources, and none of the zone's records. */
+export function outagesOf(world: World, services: readonly string[]): string[] {
+  const steps = stepsOf(world);
+  const directors = runningMachines(world, 'director');
+  const borders = runningMachines(world, 'border').filter((border) =>
+    steps.includes(`machines/${border}/certificates`),
+  );
+  const voters = world.things.flatMap(({ kind, owner }) =>
+    kind === 'etcd-voter' ? owner.step.split('/')[1] : [],
+  );
+  const lostVoters = new Set(without(voters, directors));
+  const isStopped = (service) =>
+    total(world.of('service-generation', service)) <= total(world.of('service-shrink', service));
+  return [
+    ...(borders.length === 0 ? ['no border runs'] : []),
+    ...(directors.length <= lostVoters.size ? ['etcd has no quorum'] : []),
+    ...services.filter(isStopped).map((service) => `no instance of ${service} runs`),
+  ];
+}

@@ -25,9 +25,11 @@ export interface Operation {
   readonly answers?: Script | undefined;
   readonly choices?: Choices;
   readonly faults?: readonly Fault[] | undefined;
-  /** Aborts or cancels the operation during a call. */
-  readonly interrupted?: { readonly during: string; readonly by: 'abort' | 'cancel' } | undefined;
+  /** Aborts, cancels or pauses the operation during a call. A paused operation is resumed once it has stopped. */
+  readonly interrupted?: { readonly during: string; readonly by: Interrupter } | undefined;
 }
+
+export type Interrupter = 'abort' | 'cancel' | 'pause';
 
 /** One running operation under test. */
 export class Run {
@@ -35,6 +37,11 @@ export class Run {
   readonly #handleOf: (workflowId: string) => WorkflowHandle;
   readonly handle: WorkflowHandle;
   state: 'not begun' | 'open' | 'ended' = 'not begun';
+  /** The choices that have been sent. */
+  readonly answered: string[] = [];
+  /** The world as it was when a pause had stopped the operation. */
+  worldWhilePaused: World | undefined;
+  #isPaused = false;
   /** The choices that have not been sent yet. */
   readonly #choices: Map<string, string>;
   readonly #misunderstood = Promise.withResolvers<never>();
@@ -54,10 +61,10 @@ export class Run {
   }
 
   /**
-   * Aborts or cancels the operation once all of its pending activities are blocked. The time-skipping server
+   * Interrupts the operation once all of its pending activities are blocked. The time-skipping server
    * rejects an activity result that races with a cancellation request.
    */
-  readonly #stopper = (by: 'abort' | 'cancel') => async (held: () => number, workflowId: string) => {
+  readonly #stopper = (by: Interrupter) => async (held: () => number, workflowId: string) => {
     const running = this.#handleOf(workflowId);
     await untilValue(
       () => running.describe(),
@@ -69,8 +76,9 @@ export class Run {
     // It has succeeded, and is deleting its temporary resources.
     if (now === 'undoing') return [];
     if (by === 'cancel') await this.handle.cancel();
-    else await this.control('abort');
-    if (noReturn !== undefined) return [];
+    else await this.control(by);
+    this.#isPaused = by === 'pause';
+    if (noReturn !== undefined || by === 'pause') return [];
     await untilValue(explain, ({ state }) => state === 'undoing');
     const child = await explainOf(running)();
     if (
@@ -91,6 +99,24 @@ export class Run {
   /** Answers the open question if there is a choice for it. A refused answer fails the test. */
   async answer(): Promise<void> {
     if (this.state === 'open') await this.#answer().catch(this.#misunderstood.reject);
+    if (this.state === 'open' && this.#isPaused)
+      await this.#resumeIfStopped().catch(this.#misunderstood.reject);
+  }
+
+  async #resumeIfStopped(): Promise<void> {
+    const { length } = this.cloud.calls;
+    const isBusy = async () => {
+      const { raw, status } = await this.handle.describe();
+      return status.name !== 'RUNNING' || raw.pendingActivities?.length || raw.pendingChildren?.length;
+    };
+    if (await isBusy()) return;
+    // A query is answered after the workflow task that is pending.
+    const { waits, question, paused } = await this.handle.query<Explanation>('explain');
+    if (!paused || question || waits.length > 0 || (await isBusy()) || this.cloud.calls.length > length)
+      return;
+    this.worldWhilePaused = this.cloud.world.copy();
+    this.#isPaused = false;
+    await this.control('resume');
   }
 
   async #answer(): Promise<void> {
@@ -101,7 +127,8 @@ export class Run {
     if (status.name !== 'RUNNING' || choice === undefined) return;
     this.#choices.delete(questionName(question));
     if (choice === IF_OFFERED_RETRY && !choices.includes('retry')) return;
-    await this.control('decide', { question, choice: choice === IF_OFFERED_RETRY ? 'retry' : choice });
+    this.answered.push(choice === IF_OFFERED_RETRY ? 'retry' : choice);
+    await this.control('decide', { question, choice: this.answered.at(-1) });
   }
 
   /** Every explanation that the operation published, read from its history so that none is missed. */

@@ -1,9 +1,9 @@
-/** Disturbs a successful operation at each of its calls in turn, and checks the invariants after every run. */
+/** Disturbs each successful scenario of an operation at each of its calls in turn, and checks the invariants after every run. */
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { test } from 'node:test';
 import { isExhaustive, sample } from '../sampling.ts';
-import { assertManifestMatches, stepsOf, without } from './invariants.ts';
+import { assertManifestMatches, outagesOf, stepsOf, without } from './invariants.ts';
 import { IF_OFFERED_RETRY } from './run.ts';
 
 /** These get a sample in every run. `test/operations/sweeps.test.ts` runs everything, for all operations. */
@@ -33,39 +33,80 @@ function pointsOf({ cloud: { calls, callers, changes }, handle }) {
       changes.includes(point.call) || same.length < 8 || [...same.slice(0, 2), same.at(-1)].includes(point)
     );
   };
-  const chosen = [...Map.groupBy(points, ({ by }) => by)].flatMap(([by, own]) =>
+  return [...Map.groupBy(points, ({ by }) => by)].flatMap(([by, own]) =>
     by === handle.workflowId ? own.filter(isNew) : [...new Set([own[0], own[own.length >> 1], own.at(-1)])],
   );
+}
+
+/** The points that earlier scenarios of this test file have covered. */
+const covered = new Set<string>();
+
+/** The points at which a scenario differs from the earlier ones: each new call, and the call that follows it. */
+function newPointsOf(run, type) {
+  const keyOf = ({ call, nth }) => `${type} ${call} ${nth}`;
+  const points = pointsOf(run);
+  const isNew = (point) => point !== undefined && !covered.has(keyOf(point));
+  const chosen = points.filter((point, at) => isNew(point) || isNew(points[at - 1]));
+  for (const point of points) covered.add(keyOf(point));
   // Parallel calls come in any order.
   return chosen.toSorted((a, b) => a.call.localeCompare(b.call));
 }
 
 function disturbancesAt(point, { cloud }) {
   const { call, nth } = point;
+  const undo = call.replace('.create ', '.delete ');
   const failing = (when, asks) => ({
     when: `${call} (${nth}) fails ${when}`,
-    faults: [{ ...point, when }],
+    faults: [{ call, nth, when }],
     asks,
   });
-  return [
+  const failures = [
     failing('before its effect', { 'failure-1': IF_OFFERED_RETRY }),
     failing('after its effect', {}),
-    ...(nth > 1 ? [] : [{ when: `an abort during ${call}`, aborted: call }]),
-    ...(nth > 1 || !call.includes('.create ') || cloud.calls.includes(call.replace('.create', '.delete'))
-      ? []
-      : [
-          {
-            when: `the undo of ${call} fails`,
-            aborted: call,
-            faults: [{ call: call.replace('.create', '.delete'), nth, when: 'before its effect' }],
-          },
-        ]),
+  ];
+  if (nth > 1) return failures;
+  const failedUndo = {
+    when: `the undo of ${call} fails`,
+    aborted: call,
+    faults: [{ call: undo, nth, when: 'before its effect' }],
+  };
+  return [
+    ...failures,
+    { when: `an abort during ${call}`, aborted: call },
+    ...(cloud.changes.includes(call) ? [{ when: `a pause during ${call}`, paused: call }] : []),
+    ...(undo === call || cloud.calls.includes(undo) ? [] : [failedUndo]),
   ];
 }
 
-async function assertInvariants(run, setting, undisturbed) {
+/** A disturbance that never happened would let its run pass without showing anything. */
+function assertStruck({ cloud }, { faults = [], aborted, paused }) {
+  if (aborted ?? paused) assert.ok(cloud.wasInterrupted, 'the operation was not interrupted');
+  // An abort does not undo a step that is committed.
+  const isUndone = ({ call }) => cloud.calls.includes(call);
+  assert.deepEqual(cloud.struck, aborted ? faults.filter(isUndone) : faults, 'the faults that struck');
+}
+
+/** A zone that served before the operation, and serves after its success, must serve wherever the operation stops. */
+function assertStillServes(run, before, undisturbed) {
+  const services = Object.keys(before.services);
+  const excused = [before, undisturbed.cloud.world].flatMap((world) => outagesOf(world, services));
+  const { world, calls } = run.cloud;
+  assert.deepEqual(without(outagesOf(world, services), excused), [], 'after the operation');
+  if (run.worldWhilePaused)
+    assert.deepEqual(without(outagesOf(run.worldWhilePaused, services), excused), [], 'during the pause');
+  for (const service of services) {
+    const hasTwoVersions = world.of('service-generation', service).length > 1;
+    if (hasTwoVersions && calls.includes(`service-traffic.delete services/${service}/traffic`))
+      assert.fail(`the rejected version of ${service} shares the traffic`);
+  }
+}
+
+async function assertInvariants(run, disturbance, setting, undisturbed) {
   const { type, message } = await run.end();
   const { world, others } = run.cloud;
+  assertStruck(run, disturbance);
+  if (disturbance.paused || run.answered.includes('retry')) assert.equal(type, 'done', message);
+  assertStillServes(run, setting.world, undisturbed);
   for (const one of [world, ...others.values()]) assertManifestMatches(one, type === 'done');
   assert.equal(world.records.filter((record) => record.type === setting.type).length, 1);
   // A rotation succeeds without its final backup.
@@ -83,28 +124,36 @@ async function assertInvariants(run, setting, undisturbed) {
 
 const versionsOf = ({ services }) => Object.values(services).map(({ version }) => version);
 
-const swept = new Set<string>();
+/** A case that succeeds without a fault or an interruption of its own. */
+const isScenario = ({ then, aborted, cancelled, paused, faults, asks = {} }) =>
+  then === 'done' &&
+  (aborted ?? cancelled ?? paused ?? faults) === undefined &&
+  !Object.keys(asks).some((question) => question.startsWith('failure-'));
 
-/** Declares the sweep of the first table in the operation's own test file. */
-export function sweep(setting, usual, start) {
-  const isOwnFile = basename(process.argv[1], '.test.ts').replaceAll('-', '') === setting.type.toLowerCase();
-  if (swept.has(setting.type) || !isOwnFile || !(isExhaustive || SAMPLED_TYPES.includes(setting.type)))
-    return;
-  swept.add(setting.type);
-  test(`sweep of ${setting.type}`, { concurrency: setting.isAlone ? 1 : 4 }, async (t) => {
-    const undisturbed = await start(usual);
-    await undisturbed.end();
-    const all = pointsOf(undisturbed).flatMap((point) => disturbancesAt(point, undisturbed));
-    await Promise.all(
-      sample(setting.type, all, SAMPLE_SIZE).map((one) =>
-        t.test(one.when, async () =>
-          assertInvariants(
-            await start({ ...usual, ...one, asks: { ...usual.asks, ...one.asks } }),
-            setting,
-            undisturbed,
-          ),
-        ),
-      ),
-    );
-  });
+const sampled = new Set<string>();
+
+/** Outside an exhaustive run, only the first scenario of a main workflow's own test file is swept. */
+function scenariosOf(type, cases) {
+  const scenarios = cases.filter(isScenario);
+  if (isExhaustive) return scenarios;
+  const isOwnFile = basename(process.argv[1], '.test.ts').replaceAll('-', '') === type.toLowerCase();
+  if (!isOwnFile || sampled.has(type) || !SAMPLED_TYPES.includes(type)) return [];
+  sampled.add(type);
+  return scenarios.slice(0, 1);
+}
+
+/** Declares the sweeps of a decision table. */
+export function sweep(setting, cases, start) {
+  const { type, isAlone } = setting;
+  for (const scenario of scenariosOf(type, cases))
+    test(`sweep of ${type} when ${scenario.when}`, { concurrency: isAlone ? 1 : 4 }, async (t) => {
+      const undisturbed = await start(scenario);
+      assert.equal((await undisturbed.end()).type, 'done');
+      const all = newPointsOf(undisturbed, type).flatMap((point) => disturbancesAt(point, undisturbed));
+      const disturb = async (one) => {
+        const run = await start({ ...scenario, ...one, asks: { ...scenario.asks, ...one.asks } });
+        await assertInvariants(run, one, setting, undisturbed);
+      };
+      await Promise.all(sample(type, all, SAMPLE_SIZE).map((one) => t.test(one.when, () => disturb(one))));
+    });
 }

@@ -1,19 +1,22 @@
-/** The whole sweep of every operation. Each runs in a process of its own, with its decision table. */
+/** The whole sweep of every decision table. Each file runs in a process of its own. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { promisify } from 'node:util';
-import { operations } from '../../domain/operations.ts';
+
+const folder = join(import.meta.dirname, '../decisions');
+const tables = readdirSync(folder).filter(
+  (name) => name.endsWith('.test.ts') && readFileSync(join(folder, name), 'utf8').includes('decisionTable('),
+);
 
 suite('the sweep', { concurrency: availableParallelism() }, () => {
-  for (const type of Object.keys(operations))
-    test(`of ${type}`, async () => {
-      const name = type.replaceAll(/(?<=.)[A-Z]/g, '-$&').toLowerCase();
-      const file = join(import.meta.dirname, `../decisions/${name}.test.ts`);
+  for (const name of tables)
+    test(`of ${name}`, async () => {
       const env = { ...process.env, NODE_TEST_CONTEXT: undefined, ZONEWRIGHT_EXHAUSTIVE: '1' };
-      const args = ['--test-name-pattern=^sweep of', '--test-reporter=spec', file];
+      const args = ['--test-name-pattern=^sweep of', '--test-reporter=spec', join(folder, name)];
       const { stdout } = await promisify(execFile)(process.execPath, args, {
         env,
         maxBuffer: Infinity,
