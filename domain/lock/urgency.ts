@@ -52,6 +52,8 @@ export function mustMakeWay(
   if (request.interrupts === undefined || UNINTERRUPTED_TYPES.includes(type)) return false;
   if (request.type === 'EtcdRestore' && waitedMs >= waits.restoreMs) return true;
   if (paused || state === 'undoing') return true;
+  // A canary is a roll that makes progress. An automatic replacement can wait for it, because a drain needs no lock.
+  if (question?.id.startsWith('canary-') && request.interrupts === 'idle') return false;
   if (question) return Date.parse(question.deadline) - nowMs > MINUTE;
   // The holder is urgent too.
   if (interrupts) return state === 'blocked' && waitedMs >= waits.othersMs;

@@ -47,15 +47,19 @@ test('a rollback passes a queued update, but never shares a service with the hol
   ]);
 });
 
-const asks = (minutes) => ({
+const asks = (minutes, id = 'failure-1') => ({
   state: 'blocked',
-  question: { deadline: new Date(minutes * 60_000).toISOString() },
+  question: { id, deadline: new Date(minutes * 60_000).toISOString() },
 });
 const [BY_WATCH, BY_USER] = [{ onlyOff: true }, { urgent: true }];
 for (const [type, input, holder, status, minutes, expected] of [
   ['NodeReplace', BY_WATCH, 'RotateKeys', { state: 'blocked' }, 0, true],
   ['NodeReplace', BY_WATCH, 'UpdateZone', { paused: {} }, 0, true],
   ['NodeReplace', BY_WATCH, 'UpdateZone', {}, 600, false],
+  ['NodeJoin', { interrupted: [] }, 'RollingServiceUpdate', asks(10), 0, true],
+  ['NodeJoin', { interrupted: [] }, 'RollingServiceUpdate', asks(10, 'canary-0123456789ab-5'), 600, false],
+  ['NodeReplace', BY_WATCH, 'RollingServiceUpdate', asks(10, 'canary-0123456789ab'), 600, false],
+  ['NodeReplace', BY_USER, 'RollingServiceUpdate', asks(10, 'canary-0123456789ab'), 0, true],
   ['NodeReplace', {}, 'RollingServiceUpdate', asks(60), 600, false],
   ['NodeReplace', BY_USER, 'RollingServiceUpdate', asks(0.5), 0, false],
   ['NodeReplace', BY_USER, 'NodeReplace', { state: 'blocked' }, 0, true],
