@@ -1,5 +1,7 @@
-import { fails } from './cloud.ts';
+import assert from 'node:assert/strict';
+import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
+import { outagesOf } from './invariants.ts';
 import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
@@ -155,6 +157,7 @@ decisionTable({ type: 'NodeReplace', world: slots, input: director }, [
 ]);
 
 const BORDER = 'machines/border-0/';
+const BORDER_MACHINE = [`${BORDER}certificates`, `${BORDER}elastic-ip`, `${BORDER}instance`];
 const border = { machine: 'border-0', instanceId: world.idOf(`${BORDER}instance`) };
 
 decisionTable({ type: 'NodeReplace', world, input: border }, [
@@ -165,7 +168,58 @@ decisionTable({ type: 'NodeReplace', world, input: border }, [
     message: /its addresses are kept/,
     answers: { 'instance.create': fails('MachineFailed') },
     asks: { 'failure-1': 'roll-back' },
-    gone: [`${BORDER}certificates`, `${BORDER}elastic-ip`, `${BORDER}instance`],
+    gone: BORDER_MACHINE,
+  },
+  ...['instance.delete', 'instance.create', 'instance.ready'].flatMap((activity) => [
+    {
+      when: `an abort arrives during ${activity} of the only border`,
+      aborted: `${activity} ${BORDER}instance`,
+      then: 'done',
+    },
+    {
+      when: `a pause arrives during ${activity} of the only border`,
+      paused: `${activity} ${BORDER}instance`,
+      then: 'done',
+      check: (run) => assert.equal(run.worldWhilePaused, undefined),
+    },
+  ]),
+  {
+    when: 'a pause arrives before the old border is deleted',
+    paused: 'manifest.hold',
+    then: 'done',
+    check: (run) => assert.equal(run.worldWhilePaused.idOf(`${BORDER}instance`), border.instanceId),
+  },
+  {
+    when: 'an abort arrives before the old border is deleted',
+    aborted: 'manifest.hold',
+    then: 'Aborted',
+    changes: ['manifest.hold'],
+  },
+  {
+    when: 'the first launch of the border fails and no user answers',
+    answers: { 'instance.create': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
+    asks: { 'failure-1': NO_ANSWER },
+    then: 'done',
+  },
+  {
+    when: 'the first launch of the border fails and the policy is to roll back',
+    input: { onFailure: 'roll-back' },
+    answers: { 'instance.create': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
+    then: 'done',
+  },
+  {
+    when: 'the first launch of the border fails after an abort',
+    aborted: `instance.delete ${BORDER}instance`,
+    answers: { 'instance.create': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
+    then: 'done',
+  },
+  {
+    when: 'every launch of the border fails and no user answers',
+    answers: { 'instance.create': fails('CloudRefused') },
+    asks: { 'failure-1': NO_ANSWER, 'failure-2': NO_ANSWER, 'failure-3': NO_ANSWER },
+    then: 'CloudRefused',
+    gone: BORDER_MACHINE,
+    check: (run) => assert.deepEqual(outagesOf(run.cloud.world, []), ['no border runs']),
   },
 ]);
 
@@ -176,5 +230,13 @@ const VOTES = ['member', 'voter'].flatMap((one) =>
 
 decisionTable(
   { type: 'NodeReplace', world: full, input: { ...director, instanceId: full.idOf(`${FOLDER}instance`) } },
-  [{ when: 'there is no room for another director', then: 'done', left: VOTES }],
+  [
+    { when: 'there is no room for another director', then: 'done', left: VOTES },
+    {
+      when: 'an abort arrives while a director is deleted to make room',
+      aborted: `instance.delete ${FOLDER}instance`,
+      then: 'done',
+      left: VOTES,
+    },
+  ],
 );

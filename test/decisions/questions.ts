@@ -29,6 +29,10 @@ export const questionName = (id: string): string =>
 /** A question about a failed undo is open for at most an hour, because the zone stays locked meanwhile. */
 const UNDO_QUESTION_MS = 3_600_000;
 
+/** These can delete a machine before its replacement works. A failure in between is retried by default, and soon. */
+const REPLACING_TYPES = ['NodeReplace', 'UpdateZone', 'MigrateZone', 'EtcdRestore'];
+export const RETRY_QUESTION_MS = 5 * 60_000;
+
 /** The choices after a failed step or undo. Past the commit point, roll-back is not offered. */
 function offerOfFailure(choices: readonly string[], onFailure: 'roll-back' | 'keep'): Offer {
   if (choices.includes('leave')) return { choices: ['retry', 'wait', 'leave'], default: 'leave' };
@@ -49,7 +53,12 @@ export function assertKnownQuestion(
 ): void {
   const offer =
     QUESTIONS[questionName(id).replace(/-\d+$/, '')] ?? offerOfFailure(choices, operations[type].onFailure);
-  assert.deepEqual({ choices, default: question.default }, offer, id);
-  const longest = choices.includes('leave') ? UNDO_QUESTION_MS : waitsMs;
+  const isRetried = question.default === 'retry' && REPLACING_TYPES.includes(type);
+  assert.deepEqual(
+    { choices, default: question.default },
+    isRetried ? { ...offer, default: 'retry' } : offer,
+    id,
+  );
+  const longest = isRetried ? RETRY_QUESTION_MS : choices.includes('leave') ? UNDO_QUESTION_MS : waitsMs;
   assert.equal(Date.parse(deadline) - Date.parse(askedAt), Math.min(waitsMs, longest), id);
 }

@@ -3,14 +3,12 @@ import protos from '@temporalio/proto';
 import type { Explanation, OperationQuestion } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { Cloud, type Fault, type Script } from './cloud.ts';
-import { questionName } from './questions.ts';
+import { questionName, RETRY_QUESTION_MS } from './questions.ts';
 import type { World } from './world.ts';
 import { untilValue } from '../waiting.ts';
 import { unlessStalled } from '../workflows/stalls.ts';
 
 const DAY_MS = 24 * 3_600_000;
-/** The shortest question deadline, which is that of a roll. */
-const SHORTEST_QUESTION_MS = 15 * 60_000;
 
 /** Leaves a question unanswered, so that its default applies at the deadline. */
 export const NO_ANSWER = 'nobody answers';
@@ -93,7 +91,7 @@ export class Run {
 
   /** How much time may be skipped without missing the deadline of a question that is to be answered. */
   get maxSkipMs(): number {
-    return this.state !== 'ended' && this.#choices.size > 0 ? SHORTEST_QUESTION_MS / 2 : DAY_MS;
+    return this.state !== 'ended' && this.#choices.size > 0 ? RETRY_QUESTION_MS / 2 : DAY_MS;
   }
 
   /** Answers the open question if there is a choice for it. A refused answer fails the test. */

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 
 const root = join(import.meta.dirname, '../..');
 const RUNTIME_ONLY =
-  /\b(operation\.(undos|end)\b|status\.(end|open|close|decided|undoing|pause|resume|setCommitPointReason)\()/;
+  /\b(operation\.(undos|end)\b|status\.(end|open|close|decided|undoing|pause|resume|setCommitPointReason|setWhyPauseWaits)\()/;
 
 test('no workflow outside the runtime calls its internal methods', () => {
   const files = globSync('workflows/**/*.ts', { cwd: root }).filter(

@@ -144,26 +144,39 @@ async function restoreOnNewDirector(
   const steps = (await withoutNeedlessStops(operation, plan)).map((step) =>
     step.kind === 'snapshot-copy' ? { ...step, plan: { ...step.plan, bumpRevision } } : step,
   );
-  const refs = await applyPlan(operation, steps, {
-    refs: new Map(Object.entries(plan.uses)),
-    ledger: withoutTemporaryKinds(manifest),
-  });
-  const discovery = await prepareDiscoveryRestore(operation, input);
-  const instanceId = requireOutput(refs, instanceStep(machine.name));
-  const restored = { instanceId, mark: marker?.mark, seed: discovery.seed, isEtcdUp };
-  const { revision, down } = await verifyRestoredZone(operation, input, plan, restored);
-  await discovery.resumeRouting();
+  const { instanceId, revision, down } = await operation.stops.withoutPause(
+    'the old directors are being stopped',
+    async () => {
+      const refs = await applyPlan(operation, steps, {
+        refs: new Map(Object.entries(plan.uses)),
+        ledger: withoutTemporaryKinds(manifest),
+      });
+      const discovery = await prepareDiscoveryRestore(operation, input);
+      const id = requireOutput(refs, instanceStep(machine.name));
+      const restored = { instanceId: id, mark: marker?.mark, seed: discovery.seed, isEtcdUp };
+      const health = await verifyRestoredZone(operation, input, plan, restored);
+      await discovery.resumeRouting();
+      return { ...health, instanceId: id };
+    },
+  );
   exemptBackupFromRollback(operation);
   if (isEtcdUp) await pinSafetyBackup(operation, input);
   await deleteSnapshotCopy(operation);
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   const source = { bucket: input.bucket, zone, backup: plan.backup };
   const isDeferred = isHistoryLong() && patched(RECORDS_FOLLOW);
-  const halfRolled = await deleteOldDirectors(operation, input, plan, manifest, () =>
-    isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
-  );
-  if (isDeferred) recordServicesAfterFailure(operation, source);
-  if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
+  const takeOver = async (): Promise<string[]> => {
+    const services = await deleteOldDirectors(operation, input, plan, manifest, () =>
+      isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
+    );
+    if (isDeferred) recordServicesAfterFailure(operation, source);
+    if (recovery !== undefined) await registerDeferredBorders(operation, manifest, input);
+    return services;
+  };
+  // A new border routes nothing until it is registered.
+  const halfRolled = await (borders.length === 0
+    ? takeOver()
+    : operation.stops.replaceWithoutStop('the new borders are registered', takeOver));
   await endInterruptedRolls(operation, source, halfRolled);
   const result = {
     zone,

@@ -187,7 +187,6 @@ export async function deleteOldDirectors<T>(
   const parts = partsByMachine.flat();
   const reason = machines.length === 1 ? COMMIT_REASON : COMMIT_REASON_FOR_SEVERAL;
   return operation.passCommitPoint(reason, async () => {
-    operation.whyNotUndo = undefined;
     const result = await first();
     await deleteResources(operation, place, machines.join(', '), parts);
     await manifest.forget(parts.map(({ step }) => step));

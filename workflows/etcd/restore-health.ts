@@ -47,8 +47,9 @@ export async function verifyRestoredZone(
     { what: 'the restored etcd to pass a write and read check', zone },
   );
   if (!isEtcdUp)
-    operation.whyNotUndo = async () =>
-      'The rollback would delete the restored etcd, but the old one was not responding';
+    operation.guardRollback(
+      async () => 'The rollback would delete the restored etcd, but the old one was not responding',
+    );
   await seed();
   await operation.waitFor['apiserver.ready']({}, { what: 'the API server to be ready', zone });
   await operation.waitFor['components.ready'](

@@ -47,7 +47,7 @@ export async function joinMachine(
   await waitForApiServer(operation, place.zone);
   await checkEtcdAcceptsMember(operation, plan);
   const { name: machine, role, privateIp } = plan.machine;
-  if (role === 'director') operation.whyNotUndo = () => whyDirectorIsNeeded(operation, plan);
+  if (role === 'director') operation.guardRollback(() => whyDirectorIsNeeded(operation, plan));
   return joinMachinesWithHealthCheck(
     operation,
     place,
@@ -56,7 +56,6 @@ export async function joinMachine(
       const instanceId = requireOutput(created, instanceStep(machine));
       const answered = await checkWorkerNodeHealth(operation, plan, created);
       if (role === 'director') await checkDirectorHealth(operation, plan);
-      operation.whyNotUndo = undefined;
       if (role === 'border') {
         const border = { ...place, domain: plan.domain, machine };
         await checkRouterHealth(operation, border, instanceId);

@@ -5,7 +5,8 @@
  * 2. Join the new machine, as NodeJoin does. Once it has joined it is kept, because pods move to it.
  * 3. Remove the old machine, as NodeRemove does. Until it is terminated, an abort returns it to service.
  *
- * The old machine is removed first if the plan requires it, or if the new one reuses its name and address.
+ * The old machine is removed first if the plan requires it, or if the new one reuses its name and address. An abort or a
+ * pause then waits until the new machine works.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
@@ -51,10 +52,11 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       before = { ...before, alive: false };
     }
     if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
-    if (plan.goesFirst) {
-      const removed = await removeMachine(operation, input, remove, before);
-      return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
-    }
+    if (plan.goesFirst)
+      return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
+        const removed = await removeMachine(operation, input, remove, before);
+        return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
+      });
     const joined = await joinMachine(operation, input, join);
     operation.commit(`${join.machine.name} has joined`);
     // The old machine's pods may have changed during the join.

@@ -40,9 +40,17 @@ const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind =
 
 /**
  * Replaces a machine with one that takes over its slot (its name and address). The old machine is deleted first, which
- * is the commit point. If the new one cannot be created, the slot stays empty until the replacement is run again.
+ * is the commit point. From there the operation does not stop until the new machine works. If the new one cannot be
+ * created despite retries, the slot stays empty until the replacement is run again.
  */
-export async function replaceMachineInPlace(
+export const replaceMachineInPlace: typeof deleteAndRecreate = (operation, input, plan, found) =>
+  operation.stops.replaceWithoutStop(hasNewMachine(plan.remove.machine), () =>
+    deleteAndRecreate(operation, input, plan, found),
+  );
+
+const hasNewMachine = (machine: string): string => `${machine} has a new machine`;
+
+async function deleteAndRecreate(
   operation: Operation,
   input: RemoveMachineInput & { readonly directorsDown?: boolean },
   { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
@@ -82,7 +90,7 @@ export async function replaceMachineInPlace(
     privateIp: join.machine.privateIp,
   };
   // A rollback would leave neither the old nor the new machine, so the new one is kept whatever fails from here on.
-  const commitReason = `${machine} has a new machine`;
+  const commitReason = hasNewMachine(machine);
   operation.commit(commitReason);
   if (role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);
   else {

@@ -184,8 +184,13 @@ function makeWay(operation: Operation, to: string, abort: () => void): void {
   if (operation.keepsLock || hasEnded(phase)) return;
   operation.isMakingWay = true;
   const sender = { actor: to, reason: MAKE_WAY_REASON };
-  // An abort would undo what the operation keeps by default, and does not reach a commit point or a rollback.
-  if (question && (question.default === 'keep' || noReturn !== undefined || phase === 'undoing'))
+  // An abort would undo what the operation keeps by default, and does not reach a rollback.
+  if (
+    question &&
+    (question.default === 'keep' ||
+      (operation.stops.isAtCommitPoint && question.default !== 'retry') ||
+      phase === 'undoing')
+  )
     return status.decided({ question: question.id, choice: question.default, ...sender });
   if (noReturn !== undefined) status.resume();
   if (phase === 'undoing' || status.decisions.some(({ question: id }) => id === 'abort')) return;

@@ -82,9 +82,9 @@ const GUARDS_UNDO = 'undo-keeps-what-works';
 
 /** Throws unless the undo is safe, or the user insists on it. */
 async function guardUndo(operation: Operation, undo: ChildOperation): Promise<void> {
-  const { whyNotRollBack } = operation;
-  if (whyNotRollBack === undefined) return;
-  const checks = [whyNotRollBack];
+  const guard = operation.undos.guards.children;
+  if (guard === undefined) return;
+  const checks = [guard];
   if (undo.type === 'DestroyZone') checks.unshift(() => whyNoBackup(operation, undo.input));
   for (const check of checks) {
     const refusal = await whyUndoIsRefused(operation, () =>

@@ -155,7 +155,10 @@ function createControls(status: OperationStatus, abort: () => void): Record<Cont
           reason,
           since: new Date().toISOString(),
         });
-        return 'paused before its next step';
+        const { whyPauseWaits } = status;
+        return whyPauseWaits === undefined
+          ? 'paused before its next step'
+          : `${whyPauseWaits}; the operation pauses at its next safe state`;
       },
     },
     resume: {
@@ -184,7 +187,7 @@ function createControls(status: OperationStatus, abort: () => void): Record<Cont
         abort();
         return noReturn === undefined
           ? 'aborting: what was done is being undone'
-          : `${noReturn}, which cannot be undone; the operation finishes that step and starts no other`;
+          : `${noReturn}, which cannot be undone; the operation runs on to its next safe state and ends there`;
       },
     },
     decide: {

@@ -17,9 +17,14 @@ import { failureType, markFailureAsNoRollback, NO_ROLLBACK_FAILURE_TYPE } from '
 import { writeTextToStoreInPages } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
-import { whyUndoIsRefused, type FailedUndo } from './questions.ts';
+import { whyUndoIsRefused, type FailedUndo, type UndoGuard } from './questions.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
-import { sweepForLeftoverResources, runUndosAndAskOnFailure, type UndoEntry } from './undo.ts';
+import {
+  failedUndoThatNeeds,
+  sweepForLeftoverResources,
+  runUndosAndAskOnFailure,
+  type UndoEntry,
+} from './undo.ts';
 
 /**
  * Ends a successful operation: deletes its temporary resources and writes its record. If a deletion fails, the
@@ -77,7 +82,7 @@ const isKept = (error: TemporalFailure): boolean =>
 async function guardRollback(
   operation: Operation,
   error: TemporalFailure,
-  check: () => Promise<string | undefined>,
+  check: UndoGuard,
 ): Promise<TemporalFailure> {
   operation.end(error);
   operation.status.undoing('checking that a rollback is safe');
@@ -94,9 +99,10 @@ export async function finishFailedOperation(
   operation: Operation,
   failure: TemporalFailure,
 ): Promise<TemporalFailure> {
-  const { status, undos, whyNotUndo } = operation;
-  const isGuarded = whyNotUndo !== undefined && !isKept(failure) && patched('own-undo-keeps-what-works');
-  const error = isGuarded ? await guardRollback(operation, failure, whyNotUndo) : failure;
+  const { status, undos } = operation;
+  const guard = undos.guards.steps;
+  const isGuarded = guard !== undefined && !isKept(failure) && patched('own-undo-keeps-what-works');
+  const error = isGuarded ? await guardRollback(operation, failure, guard) : failure;
   const kept = isKept(error);
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
@@ -109,13 +115,15 @@ export async function finishFailedOperation(
   ];
   const kinds = kindsOf(operation);
   const undone = entries.map(({ input }) => input.owner.step);
+  // The search for leftovers deletes what it finds, so it must not get the undos that were held back.
+  const harmless = entries.filter((entry) => failedUndoThatNeeds(entry, entries, stuck) === undefined);
   const of = undos.areSummedUp ? undone : undefined;
   const left =
     kept || kinds.length === 0
       ? []
       : await sweepForLeftoverResources(
           scopeOf(operation),
-          { kept: keptIds(operation, entries), undos: entries, kinds, of },
+          { kept: keptIds(operation, harmless), undos: harmless, kinds, of },
           operation,
         );
   status.end(outcome === 'aborted' ? outcome : 'failed');
@@ -157,14 +165,13 @@ async function logFailure(callback: () => Promise<void>): Promise<void> {
 }
 
 /** Describes for the user what the rollback did with the resources that the operation created. */
-function rollbackText({ status, undos }: Operation, kept: boolean): string {
+function rollbackText({ status, undos, stops }: Operation, kept: boolean): string {
   const { stays, entries } = undos;
-  if (status.noReturn !== undefined)
-    return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
+  if (stops.isAtCommitPoint) return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
   if (kept) return 'created resources were kept';
   if (stays.length > 0) {
     const since = entries.length > 0 ? '; later steps were undone' : '';
-    return `${stays.join(', ')}, and that is not undone${since}`;
+    return `${[...new Set(stays)].join(', ')}, and that is not undone${since}`;
   }
   return entries.length + status.progress().steps.length === 0
     ? 'nothing was created'

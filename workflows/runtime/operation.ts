@@ -1,9 +1,4 @@
-import {
-  ActivityCancellationType,
-  CancellationScope,
-  CancelledFailure,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { ActivityCancellationType, CancellationScope, workflowInfo } from '@temporalio/workflow';
 import { MAX_DURATION_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
@@ -24,7 +19,7 @@ import {
 import { waitUntilMutationAllowed, assertPlanApproved } from './approval.ts';
 import { RunControl } from './run-control.ts';
 import { convertScheduleToCloseTimeout } from './failure-types.ts';
-import type { FailedUndo } from './questions.ts';
+import type { FailedUndo, UndoGuard } from './questions.ts';
 import {
   SHORT_ACTIVITY_OPTIONS,
   UNDO_ACTIVITY_OPTIONS,
@@ -93,11 +88,8 @@ export class Operation extends RunControl {
   carriedState: unknown;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
-  /** Set if the children build a zone that may get traffic. Says what is wrong with the zone that a rollback returns to. */
-  whyNotRollBack: (() => Promise<string | undefined>) | undefined;
-
-  /** The same for the operation's own steps: says why undoing them would leave nothing that works. */
-  whyNotUndo: (() => Promise<string | undefined>) | undefined;
+  /** How long each undo may take before the user is asked (default: one hour). */
+  undoGiveUpMs: number | undefined;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));
@@ -107,7 +99,7 @@ export class Operation extends RunControl {
 
   /**
    * Runs a mutation that must happen despite a pause, an abort or a failure, such as recording a created resource.
-   * A failure is thrown without asking the user.
+   * A failure is thrown without asking the user, unless that would leave a replacement unfinished.
    */
   readonly mutateNonCancellable: MutationActivityProxy<[summary: string, options?: NonCancellableOptions]> =
     activityProxy(this.#mutateNonCancellable.bind(this));
@@ -192,9 +184,11 @@ export class Operation extends RunControl {
     assertPlanApproved(this);
     const defaults = zone === undefined ? STATE_WRITE_ACTIVITY_OPTIONS : UNDO_ACTIVITY_OPTIONS;
     const options = giveUpMs === undefined ? defaults : { ...defaults, scheduleToCloseTimeout: giveUpMs };
-    return CancellationScope.nonCancellable(() =>
-      scheduleActivityWithLockLease(name, input, this, { ...options, summary }, zone),
-    );
+    const mutate = () =>
+      CancellationScope.nonCancellable(() =>
+        scheduleActivityWithLockLease(name, input, this, { ...options, summary }, zone),
+      );
+    return this.stops.isMidReplacement ? this.askOnFailure(summary, mutate) : mutate();
   }
 
   async #waitFor(name: string, input: unknown, options: OperationWaitOptions): Promise<unknown> {
@@ -261,6 +255,19 @@ export class Operation extends RunControl {
     this.undos.commit(what, kind);
   }
 
+  /**
+   * Declares that a rollback could remove the last thing that works. Until the next commit, a rollback first runs `check`.
+   * If that objects, the user is asked, and everything is kept by default.
+   */
+  guardRollback(check: UndoGuard): void {
+    this.undos.guardSteps(check);
+  }
+
+  /** Like `guardRollback`, for each undo of a child operation. `check` says what is wrong with the zone that it returns to. */
+  guardRollbackOfChildren(check: UndoGuard): void {
+    this.undos.guardChildren(check);
+  }
+
   /** Undoes the steps that created one kind of resource. Their undos stay registered, so a rollback retries them. */
   undoNow(kind: Kind): Promise<readonly FailedUndo[]> {
     return runUndos(
@@ -281,19 +288,12 @@ export class Operation extends RunControl {
   }
 
   /**
-   * Passes a commit point: commits everything so far, and runs `body`, which an abort waits for. Steps after `body` can
-   * be undone again.
+   * Passes a commit point: commits everything so far, and runs `body`, which an abort and a pause wait for. Steps after
+   * `body` can be undone again.
    *
    * @param what shown to the user as the reason for delaying an abort, and as what is committed
    */
-  async passCommitPoint<T>(what: string, body: () => Promise<T>): Promise<T> {
-    await this.waitIfPaused();
-    this.undos.commit(what);
-    this.status.setCommitPointReason(what);
-    const result = await CancellationScope.nonCancellable(body);
-    this.status.setCommitPointReason(undefined);
-    // An abort that arrived during `body` takes effect here.
-    if (CancellationScope.current().consideredCancelled) this.end(new CancelledFailure('Aborted'));
-    return result;
+  passCommitPoint<T>(what: string, body: () => Promise<T>): Promise<T> {
+    return this.stops.passCommitPoint(what, body);
   }
 }

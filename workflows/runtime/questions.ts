@@ -5,8 +5,9 @@ import {
   condition,
   isCancellation,
   patched,
+  sleep,
 } from '@temporalio/workflow';
-import { HOUR, MAX_DURATION_MS } from '../../domain/durations.ts';
+import { HOUR, MAX_DURATION_MS, MINUTE } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { OperationQuestion } from '../../domain/explain.ts';
 import {
@@ -17,6 +18,7 @@ import {
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationStatus } from './status.ts';
+import type { StopPoints } from './stop-points.ts';
 import { failureType, markFailureAsNoRollback } from './failure-types.ts';
 
 /** The parts of an operation that asking a question needs. */
@@ -24,6 +26,7 @@ export interface QuestionContext {
   readonly status: OperationStatus;
   readonly input: OperationInput;
   readonly row: OperationDefinition;
+  readonly stops: StopPoints;
   /** The failure policy: ask, roll back, or keep. */
   readonly onFailure: OperationInput['onFailure'];
   /** The failure that is ending the operation, if any. No question is asked after it is set. */
@@ -41,7 +44,8 @@ const LONGEST_QUESTION = 1_500;
 export type QuestionSpec = Pick<OperationQuestion, 'id' | 'text' | 'choices' | 'default'>;
 
 /**
- * Asks the user a question and returns the choice. An operation that a schedule started gets the default at once.
+ * Asks the user a question and returns the choice. The default applies at once if a schedule started the operation, or
+ * if an abort is waiting for it.
  *
  * @param deadlineMs time until the default answer applies (default: the operation's `questionDeadlineMs`)
  */
@@ -51,7 +55,7 @@ export async function askUser(
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
   const { status, input } = operation;
-  if (isStartedBySchedule(input.actor)) return question.default;
+  if (isStartedBySchedule(input.actor) || operation.stops.isAbortDeferred) return question.default;
   // Only one question is open at a time. The others wait here.
   while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;
@@ -139,6 +143,9 @@ export async function askAboutFailedUndos(
   return choice as 'retry' | 'wait' | 'leave';
 }
 
+/** Says why an undo would leave nothing that works, or returns `undefined` if it is safe. */
+export type UndoGuard = () => Promise<string | undefined>;
+
 /**
  * Guards an undo that could remove the last thing that works. Without an answer, everything is kept.
  *
@@ -147,7 +154,7 @@ export async function askAboutFailedUndos(
  */
 export async function whyUndoIsRefused(
   operation: QuestionContext,
-  check: () => Promise<string | undefined>,
+  check: UndoGuard,
 ): Promise<string | undefined> {
   for (let why = await check(); why !== undefined; why = await check()) {
     const choice = await askAboutUnsafeUndo(operation, why);
@@ -174,24 +181,39 @@ async function askAboutUnsafeUndo({ status, input }: QuestionContext, why: strin
 export const createDeclinedFailure = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
+/** The zone lacks a machine while this question is open, so its default applies soon. */
+const RETRY_QUESTION_MS = 5 * MINUTE;
+
+/** The delay before a retry about which no user was asked. */
+const RETRY_DELAY_MS = 10_000;
+
 async function askAboutFailure(
   operation: QuestionContext,
   step: string,
   error: TemporalFailure,
+  retries: number,
 ): Promise<string> {
-  const { status, input } = operation;
-  // After the commit point there is nothing to roll back to.
-  const canRollBack = status.noReturn === undefined;
-  if (operation.onFailure !== 'ask') return canRollBack ? operation.onFailure : 'keep';
-  if (isStartedBySchedule(input.actor)) return canRollBack ? 'roll-back' : 'keep';
-  const { skipping } = operation;
+  const { status, input, stops, skipping, onFailure } = operation;
+  const canRollBack = !stops.isAtCommitPoint;
+  if (onFailure === 'keep') return 'keep';
+  const mustRetry = stops.retriesByDefault(retries);
+  if (onFailure === 'roll-back' || isStartedBySchedule(input.actor)) {
+    if (!mustRetry) return canRollBack ? 'roll-back' : 'keep';
+    await sleep(RETRY_DELAY_MS, { summary: 'waiting before a retry' });
+    return 'retry';
+  }
   const hint = skipping === undefined ? '' : `. Answer "skip" to continue without ${skipping}.`;
-  return askUser(operation, {
+  const question = {
     id: status.nextQuestionId(),
     text: truncateMiddle(failureText(step, error) + hint, LONGEST_QUESTION),
     choices: ['retry', ...(canRollBack ? ['roll-back'] : []), 'keep', ...(skipping ? ['skip'] : [])],
-    default: canRollBack ? operation.row.onFailure : 'keep',
-  });
+    default: mustRetry ? 'retry' : canRollBack ? operation.row.onFailure : 'keep',
+  };
+  return askUser(
+    operation,
+    question,
+    Math.min(input.questionDeadlineMs, mustRetry ? RETRY_QUESTION_MS : Infinity),
+  );
 }
 
 /** Describes a failed step for the user. A timeout's message is used as it is, because it already names the wait. */
@@ -215,11 +237,12 @@ export async function handleStepFailure(
   operation: QuestionContext,
   step: string,
   error: TemporalFailure,
+  retries: number,
 ): Promise<void> {
   if (operation.ending) throw operation.ending;
   if (FATAL_TYPES.includes(failureType(error)))
-    throw operation.end(operation.status.noReturn === undefined ? error : markFailureAsNoRollback(error));
-  const choice = await askAboutFailure(operation, step, error);
+    throw operation.end(operation.stops.isAtCommitPoint ? markFailureAsNoRollback(error) : error);
+  const choice = await askAboutFailure(operation, step, error, retries);
   if (choice === 'retry') return;
   if (choice === 'skip') throw ApplicationFailure.nonRetryable(`skipped: ${reasonOf(error)}`, SKIPPED);
   throw operation.end(choice === 'keep' ? markFailureAsNoRollback(error) : error);

@@ -9,6 +9,7 @@ import { failureType, foreignResourceIds } from './failure-types.ts';
 import { requireZoneLock } from './early-approval.ts';
 import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionContext } from './questions.ts';
 import { UndoStack } from './undo.ts';
+import { StopPoints } from './stop-points.ts';
 
 /** An operation's control flow: pausing, questions, the failure policy, and the failure that ends it. */
 export class RunControl implements QuestionContext {
@@ -19,6 +20,8 @@ export class RunControl implements QuestionContext {
   readonly authorization: Authorization;
   /** The operation's undo stack. Only the runtime uses it directly; workflows call `commit` and `passCommitPoint`. */
   readonly undos = new UndoStack();
+  /** Where the operation may stop. */
+  readonly stops: StopPoints = new StopPoints(this);
   /** While `skippable` runs: what a user who skips a failed step does without. */
   skipping: string | undefined;
   /** Set while the zone is of no use to any other operation, however urgent. */
@@ -87,10 +90,10 @@ export class RunControl implements QuestionContext {
     }
   }
 
-  /** Waits while the operation is paused. Throws if it was aborted, or another step's failure is ending it. */
+  /** Waits while the operation is paused, if it may stop here. Throws if it was aborted, or another step's failure is ending it. */
   async waitIfPaused(): Promise<void> {
     const { status } = this;
-    if (status.paused) await condition(() => !status.paused || this.#ending !== undefined);
+    if (this.stops.mustPause()) await condition(() => !status.paused || this.#ending !== undefined);
     if (this.#ending) throw this.#ending;
   }
 
@@ -133,7 +136,7 @@ export class RunControl implements QuestionContext {
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
         for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.
-        const decided = this.#lastDecision.then(() => handleStepFailure(this, step, error));
+        const decided = this.#lastDecision.then(() => handleStepFailure(this, step, error, retries));
         this.#lastDecision = decided.catch(() => undefined);
         await decided;
       }

@@ -51,10 +51,8 @@ export async function runOperation<S extends InputSchema, R>(
   if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
-    // At a commit point, `passCommitPoint` applies the abort once that is safe.
-    if (status.noReturn !== undefined) return;
-    operation.end(new CancelledFailure('Aborted'));
-    if (status.phase === 'running') status.undoing(ABORTED_OPERATION_STATUS_LINE);
+    if (operation.stops.abort() === 'now' && status.phase === 'running')
+      status.undoing(ABORTED_OPERATION_STATUS_LINE);
   });
   let result: R;
   try {

@@ -185,6 +185,7 @@ export class OperationStatus {
   #questions = 0;
   #plan: string | undefined;
   #noReturn: string | undefined;
+  #whyPauseWaits: string | undefined;
   #actors: OperationActors = {};
   #isStale = false;
 
@@ -207,9 +208,13 @@ export class OperationStatus {
   get decisions(): readonly AnsweredQuestion[] {
     return this.#decisions;
   }
-  /** Why an abort has to wait, if the operation is passing a commit point. */
+  /** Why an abort has to wait, if the operation is between a commit point and its next safe state. */
   get noReturn(): string | undefined {
     return this.#noReturn;
+  }
+  /** Why a pause has to wait, if the operation may not stop now. */
+  get whyPauseWaits(): string | undefined {
+    return this.#noReturn ?? this.#whyPauseWaits;
   }
 
   readonly step = (step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void =>
@@ -243,6 +248,11 @@ export class OperationStatus {
   /** Sets the reason for delaying an abort while the operation passes a commit point. */
   setCommitPointReason(reason: string | undefined): void {
     this.#noReturn = reason;
+    this.#publish();
+  }
+
+  setWhyPauseWaits(reason: string | undefined): void {
+    this.#whyPauseWaits = reason;
     this.#publish();
   }
 
@@ -364,6 +374,7 @@ export class OperationStatus {
       question: this.#question,
       paused: this.#paused,
       noReturn: this.#noReturn,
+      whyPauseWaits: this.whyPauseWaits,
     };
   }
 
@@ -415,6 +426,7 @@ export interface StatusSnapshot {
   readonly question: Explanation['question'];
   readonly paused: Explanation['paused'];
   readonly noReturn: Explanation['noReturn'];
+  readonly whyPauseWaits?: string | undefined;
   /** The status line to show while the operation is rolling back. */
   readonly undoing: string;
   readonly waits: readonly OperationWait[];
@@ -429,8 +441,9 @@ function stateOf({ phase, question, paused, waits, isLate }: StatusSnapshot): Op
   return paused !== undefined || waits.length > 0 ? 'waiting' : 'running';
 }
 
-function headlineOf({ phase, question, paused, waits, undoing }: StatusSnapshot): string {
+function headlineOf({ phase, question, paused, whyPauseWaits, waits, undoing }: StatusSnapshot): string {
   if (question) return `asks: ${question.text}`;
+  if (paused && whyPauseWaits) return `pauses at its next safe state, as asked by ${formatPausedBy(paused)}`;
   if (paused) return `paused by ${formatPausedBy(paused)}`;
   if (phase === 'undoing') return undoing;
   if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;

@@ -4,6 +4,7 @@ import {
   ApplicationFailure,
   CancellationScope,
   log,
+  patched,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -17,10 +18,11 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
-import { askAboutFailedUndos, type QuestionContext, type FailedUndo } from './questions.ts';
+import { askAboutFailedUndos, type QuestionContext, type FailedUndo, type UndoGuard } from './questions.ts';
 import { withTaskQueue, taskQueueForKind } from './queues.ts';
 import { SHORT_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleWithNeededRights } from './admin-certificates.ts';
+import { protectsAgainst } from '../../domain/resources/undo-protections.ts';
 
 /**
  * How to undo one step. It is registered before the step is scheduled, since a step that times out may still take
@@ -56,12 +58,19 @@ export interface ChildUndo {
   readonly by: ChildOperation;
 }
 
+/** The checks that run before a rollback. They are not saved for the next run, which declares them again. */
+interface UndoGuards {
+  readonly steps?: UndoGuard;
+  readonly children?: UndoGuard;
+}
+
 /** An operation's undo stack: what a rollback undoes, what is committed, and which resources belong to others. */
 export class UndoStack {
   #entries: readonly UndoEntry[] = [];
   #parts: readonly ChildUndo[] = [];
   #stays: string[] = [];
   #areSummedUp = false;
+  #guards: UndoGuards = {};
   readonly #others = new Set<string>();
   readonly #plans = new Set<Promise<unknown>>();
 
@@ -72,6 +81,10 @@ export class UndoStack {
   /** Undos of child operations, in the order of their registration. */
   get parts(): readonly ChildUndo[] {
     return this.#parts;
+  }
+
+  get guards(): UndoGuards {
+    return this.#guards;
   }
 
   /** Descriptions of the committed changes, as shown to the user: "web@4…6 have taken over". */
@@ -121,16 +134,24 @@ export class UndoStack {
     this.#parts = [...this.#parts, part];
   }
 
+  guardSteps(check: UndoGuard): void {
+    this.#guards = { ...this.#guards, steps: check };
+  }
+
+  guardChildren(check: UndoGuard): void {
+    this.#guards = { ...this.#guards, children: check };
+  }
+
   exclude(id: string): void {
     this.#others.add(id);
   }
 
-  /** Commits the steps of one kind (default: all steps) by dropping their undos. */
+  /** Commits the steps of one kind (default: all steps) by dropping their undos. The guards go with the last undos. */
   commit(what: string, kind?: Kind): void {
     const rest = kind === undefined ? [] : this.#entries.filter((entry) => entry.kind !== kind);
     if (kind !== undefined && rest.length === this.#entries.length) return;
     this.#entries = rest;
-    if (kind === undefined) this.#parts = [];
+    if (kind === undefined) [this.#parts, this.#guards] = [[], {}];
     this.#stays.push(what);
   }
 
@@ -162,22 +183,61 @@ export interface UndoContext {
 /**
  * Runs the undos, highest layer first, even if the operation is cancelled, and returns the ones that failed. A failure
  * does not stop the others. Once a task queue is found to have no workers, later undos on it fail at once.
+ *
+ * @param isRollback if true, an undo that would remove the protection against a failed one does not run, and counts as failed
  */
 export async function runUndos(
   entries: readonly UndoEntry[],
   operation: UndoContext,
   options: ActivityOptions = UNDO_ACTIVITY_OPTIONS,
+  isRollback = false,
 ): Promise<FailedUndo[]> {
   const stuck: FailedUndo[] = [];
   const deadQueues = new Set<string>();
   const layers = Map.groupBy(entries, (entry) => entry.layer);
   await CancellationScope.nonCancellable(async () => {
     for (const layer of [...layers.keys()].toSorted((a, b) => b - a)) {
-      const ended = (layers.get(layer) ?? []).map((entry) => undoOne(entry, operation, deadQueues, options));
+      const ended = (layers.get(layer) ?? []).map((entry) => {
+        const failed = isRollback ? failedUndoThatNeeds(entry, entries, stuck) : undefined;
+        return failed
+          ? Promise.resolve(keepStep(entry, failed, operation))
+          : undoOne(entry, operation, deadQueues, options);
+      });
       stuck.push(...(await Promise.all(ended)).filter((one) => one !== undefined));
     }
   });
   return stuck;
+}
+
+/** Patch id. Older runs try every undo, whichever has failed before. */
+const KEEPS_PROTECTIONS = 'undo-keeps-protections';
+
+/** The failed undo, if any, because of which `entry` must stay. */
+export function failedUndoThatNeeds(
+  entry: UndoEntry,
+  entries: readonly UndoEntry[],
+  stuck: readonly FailedUndo[],
+): FailedUndo | undefined {
+  const failed = stuck.find(({ step }) =>
+    entries.some(
+      ({ input, kind, layer }) =>
+        input.owner.step === step && layer > entry.layer && protectsAgainst(entry.kind, kind),
+    ),
+  );
+  return failed && patched(KEEPS_PROTECTIONS) ? failed : undefined;
+}
+
+function keepStep(
+  {
+    input: {
+      owner: { step },
+    },
+  }: UndoEntry,
+  failed: FailedUndo,
+  { status }: UndoContext,
+): FailedUndo {
+  status.step(step, { state: 'left', error: `needed until "${failed.step}" is undone` });
+  return { step, because: failed.because };
 }
 
 async function undoOne(
@@ -224,16 +284,18 @@ const SLOW_MS = 10 * 60_000;
 /** Runs the undos, and asks the user about failed ones until all succeed or the user gives up. Returns the failed ones. */
 export async function runUndosAndAskOnFailure(
   entries: readonly UndoEntry[],
-  operation: UndoContext & QuestionContext,
+  operation: UndoContext & QuestionContext & { readonly undoGiveUpMs: number | undefined },
 ): Promise<readonly FailedUndo[]> {
+  const { undoGiveUpMs } = operation;
+  const usual = { ...UNDO_ACTIVITY_OPTIONS, ...(undoGiveUpMs && { scheduleToCloseTimeout: undoGiveUpMs }) };
   let left = entries;
-  for (let options = UNDO_ACTIVITY_OPTIONS; ;) {
+  for (let options: ActivityOptions = usual; ;) {
     const stuck = await operation.status.withProgressDeadline(SLOW_MS, 'undoing what was done', () =>
-      runUndos(left, operation, options),
+      runUndos(left, operation, options, true),
     );
     const choice = stuck.length === 0 ? 'leave' : await askAboutFailedUndos(operation, stuck);
     if (choice === 'leave') return stuck;
-    options = choice === 'wait' ? WAIT_FOR_WORKERS : UNDO_ACTIVITY_OPTIONS;
+    options = choice === 'wait' ? WAIT_FOR_WORKERS : usual;
     left = left.filter(({ input }) => stuck.some(({ step }) => step === input.owner.step));
   }
 }

@@ -40,14 +40,14 @@ export async function rollService(
   const { service, next, old } = plan;
   // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
   if (old.length > 0 && registeredCount(found.generations) === 0)
-    operation.whyNotUndo = () => whyNewInstancesAreNeeded(plan);
+    operation.guardRollback(() => whyNewInstancesAreNeeded(plan));
+  operation.undoGiveUpMs = (plan.options.giveUpSeconds + plan.drainSeconds) * 1_000;
   const guarded = splitsTraffic(found) ? new GuardedRoll(operation, plan, found) : undefined;
   const cut = await operation.withFailurePolicy(
     plan.onFailure,
     () => guarded?.run(recorder) ?? rollWithoutSplit(operation, plan, found, recorder),
   );
   await commit(operation, plan, recorder, guarded?.standby ?? []);
-  operation.whyNotUndo = undefined;
   return {
     service,
     version: next.version,

@@ -58,8 +58,9 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     });
     const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
     if (from !== undefined && to !== undefined && from !== to)
-      operation.whyNotUndo = () =>
-        whyUnhealthy(from).then((why) => why && `The rollback would point DNS at ${from}, but ${why}`);
+      operation.guardRollback(() =>
+        whyUnhealthy(from).then((why) => why && `The rollback would point DNS at ${from}, but ${why}`),
+      );
     await applyPlan(operation, [promotionStep(plan)], { refs });
     await waitForDnsPropagation(operation, plan);
     const after = noteOf(zonesBehindWildcardRecord(environment, plan.records));

@@ -52,7 +52,7 @@ interface Checkpoint {
 
 export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
   runOperation(operations.UpgradeZone, raw, async (operation, input) => {
-    operation.whyNotRollBack = () => whyUnhealthy(input.zone);
+    operation.guardRollbackOfChildren(() => whyUnhealthy(input.zone));
     const checkpoint = (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
     const { plan, soakUntil } = checkpoint;
     const { zone, to, names } = plan;
