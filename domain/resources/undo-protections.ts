@@ -15,8 +15,8 @@ const PROTECTIONS: Partial<Record<Kind, readonly Kind[] | 'all'>> = {
   'service-withdrawal': NEW_INSTANCES,
   // etcd counts a voting member towards its quorum, so the director must keep running, with all its resources.
   'etcd-voter': 'all',
-  // The old directors must not start beside the one with the restored etcd.
-  instance: ['instance-halt'],
+  // The old directors must not start beside the one with the restored etcd. While they are stopped, the safety backup stays too.
+  instance: ['instance-halt', 'etcd-backup'],
   // Route 53 would keep sending traffic to a zone that has failed.
   'environment-names': ['health-check'],
 };

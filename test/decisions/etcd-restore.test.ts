@@ -49,6 +49,22 @@ const beforeCommit = [
 decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
   { when: 'the old etcd responds', then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
   {
+    when: 'it is paused while the old director stops',
+    paused: 'instance-halt.create machines/director-0/halt',
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
+    check: (run) => assert.ok(run.callsBeforePause.includes('pod.answers'), 'the restored zone works'),
+  },
+  {
+    when: 'a rollback cannot terminate the new director',
+    answers: { 'instance.delete': fails('CloudRefused') },
+    aborted: 'etcd.restored',
+    asks: { 'failure-1': 'leave' },
+    then: 'Leftover',
+    left: [BACKUP, 'machines/director-0/halt', 'machines/director-1/instance'],
+  },
+  {
     when: 'the workers have already registered',
     then: 'done',
     gone: OLD,

@@ -105,6 +105,21 @@ decisionTable({ type: 'NodeJoin', world, input: { role: 'director', machine: 'di
       'instance',
     ].map((step) => `machines/director-1/${step}`),
   },
+  {
+    when: 'a rollback cannot remove the vote of the new director',
+    answers: { 'etcd-voter.delete': fails('CloudRefused') },
+    aborted: 'etcd.health',
+    asks: { 'failure-1': 'leave' },
+    then: 'Leftover',
+    left: [
+      'certificates',
+      'etcd-member-discovery',
+      'etcd-member-kubernetes',
+      'etcd-voter-discovery',
+      'etcd-voter-kubernetes',
+      'instance',
+    ].map((step) => `machines/director-1/${step}`),
+  },
   { when: 'it is aborted while the etcd member catches up', aborted: 'apiserver.ready', then: 'Aborted' },
 ]);
 

@@ -133,6 +133,12 @@ decisionTable({ type: 'NodeReplace', world: slots, input: director }, [
     changes: [],
   },
   {
+    when: 'it is aborted while etcd still has no quorum with the new director',
+    aborted: 'etcd.health',
+    then: 'Aborted',
+    message: /director-1 has a new machine/,
+  },
+  {
     when: 'etcd does not tolerate an outage of the director',
     then: 'GateFailed',
     changes: [],

@@ -39,6 +39,7 @@ export class Run {
   readonly answered: string[] = [];
   /** The world as it was when a pause had stopped the operation. */
   worldWhilePaused: World | undefined;
+  callsBeforePause: readonly string[] = [];
   #isPaused = false;
   /** The choices that have not been sent yet. */
   readonly #choices: Map<string, string>;
@@ -113,6 +114,7 @@ export class Run {
     if (!paused || question || waits.length > 0 || (await isBusy()) || this.cloud.calls.length > length)
       return;
     this.worldWhilePaused = this.cloud.world.copy();
+    this.callsBeforePause = [...this.cloud.calls];
     this.#isPaused = false;
     await this.control('resume');
   }

@@ -40,20 +40,32 @@ const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind =
 
 /**
  * Replaces a machine with one that takes over its slot (its name and address). The old machine is deleted first, which
- * is the commit point. From there the operation does not stop until the new machine works. If the new one cannot be
+ * is the commit point. From there the operation does not stop until the new machine runs. If the new one cannot be
  * created despite retries, the slot stays empty until the replacement is run again.
  */
-export const replaceMachineInPlace: typeof deleteAndRecreate = (operation, input, plan, found) =>
-  operation.stops.replaceWithoutStop(hasNewMachine(plan.remove.machine), () =>
+export async function replaceMachineInPlace(
+  operation: Operation,
+  input: ReplacementInput,
+  plan: Omit<ReplacePlan, 'hash'>,
+  found: StateOfMachineToRemove,
+) {
+  const { join, remove, inSlot } = plan;
+  const result = await operation.stops.replaceWithoutStop(hasNewMachine(remove.machine), () =>
     deleteAndRecreate(operation, input, plan, found),
   );
+  // This check depends on the other directors too, so it must not delay an abort or their repair.
+  if (remove.role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);
+  return result;
+}
+
+type ReplacementInput = RemoveMachineInput & { readonly directorsDown?: boolean };
 
 const hasNewMachine = (machine: string): string => `${machine} has a new machine`;
 
 async function deleteAndRecreate(
   operation: Operation,
-  input: RemoveMachineInput & { readonly directorsDown?: boolean },
-  { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
+  input: ReplacementInput,
+  { join, remove }: Omit<ReplacePlan, 'hash'>,
   found: StateOfMachineToRemove,
 ) {
   const { zone, domain, machine, instanceId, role } = remove;
@@ -92,8 +104,7 @@ async function deleteAndRecreate(
   // A rollback would leave neither the old nor the new machine, so the new one is kept whatever fails from here on.
   const commitReason = hasNewMachine(machine);
   operation.commit(commitReason);
-  if (role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);
-  else {
+  if (role === 'border') {
     await operation.passCommitPoint(commitReason, async () => {
       const registered = toDelete.filter(isInDiscovery);
       if (input.directorsDown) {

@@ -15,7 +15,6 @@ const DEFAULT_RETRIES = 2;
 interface StoppableOperation {
   readonly status: OperationStatus;
   readonly undos: UndoStack;
-  readonly isMakingWay: boolean;
   waitIfPaused(): Promise<void>;
   end(reason: TemporalFailure): TemporalFailure;
 }
@@ -53,8 +52,8 @@ export class StopPoints {
 
   /** True if the default answer to a failure is `retry`, after the step has been retried `retries` times. */
   retriesByDefault(retries: number): boolean {
-    // Urgent work may be waiting to repair what makes the step fail.
-    return this.isMidReplacement && retries < (this.#operation.isMakingWay ? 1 : DEFAULT_RETRIES);
+    // The user who aborted, or urgent work, may be waiting to repair what makes the step fail.
+    return this.isMidReplacement && retries < (this.#isAbortDeferred ? 1 : DEFAULT_RETRIES);
   }
 
   /** Applies an abort, a cancellation or a preemption: at once, or when the next safe state is reached. */

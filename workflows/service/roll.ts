@@ -11,7 +11,7 @@ import { inParallel } from '../runtime/parallel.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { registeredCount } from './instances.ts';
 import type { ServicesRecorder } from './record.ts';
-import { serviceWaitOptions } from './waits.ts';
+import { serviceWaitOptions, undoDeadlineMs } from './waits.ts';
 import { GuardedRoll } from './guarded-roll.ts';
 import { rollWithoutSplit } from './roll-without-split.ts';
 import { splitsTraffic } from './soak.ts';
@@ -41,12 +41,17 @@ export async function rollService(
   // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
   if (old.length > 0 && registeredCount(found.generations) === 0)
     operation.guardRollback(() => whyNewInstancesAreNeeded(plan));
-  operation.undoGiveUpMs = (plan.options.giveUpSeconds + plan.drainSeconds) * 1_000;
+  operation.undoGiveUpMs = undoDeadlineMs(plan);
   const guarded = splitsTraffic(found) ? new GuardedRoll(operation, plan, found) : undefined;
-  const cut = await operation.withFailurePolicy(
-    plan.onFailure,
-    () => guarded?.run(recorder) ?? rollWithoutSplit(operation, plan, found, recorder),
-  );
+  const replace = (): Promise<readonly string[]> =>
+    operation.withFailurePolicy(
+      plan.onFailure,
+      () => guarded?.run(recorder) ?? rollWithoutSplit(operation, plan, found, recorder),
+    );
+  const stopsAllFirst = plan.least <= 0 && plan.moves?.[0] !== undefined && 'stop' in plan.moves[0];
+  const cut = await (stopsAllFirst
+    ? operation.stops.withoutPause(`all instances of ${service} stop before the new ones start`, replace)
+    : replace());
   await commit(operation, plan, recorder, guarded?.standby ?? []);
   return {
     service,

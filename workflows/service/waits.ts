@@ -112,3 +112,12 @@ export async function waitUntilInstancesDrained(
   );
   return cut;
 }
+
+/** How long each undo of a service's change may take: `--give-up`, plus the time to drain instances and to stop them. */
+export const undoDeadlineMs = ({
+  options,
+  spec,
+}: Pick<ServiceWaitParams, 'options'> & { readonly spec: { readonly drain_seconds: number } }): number =>
+  (options.giveUpSeconds + spec.drain_seconds + STOP_SECONDS) * 1_000;
+
+const STOP_SECONDS = 60;
