@@ -1,4 +1,4 @@
-/** Reads and sets Temporal worker deployment versions. An operation stays pinned to the version that it started on. */
+/** Reads and sets Temporal worker deployment versions. An operation is pinned to the version that it started on. */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -71,6 +71,24 @@ async function describe(client: Client): Promise<WorkerVersions> {
       return { versions: [], conflictToken: new Uint8Array() };
     throw error;
   }
+}
+
+/** The visibility query for the open runs that are pinned to a version. */
+export const openRunsQuery = (version: string): string =>
+  `TemporalWorkerDeploymentVersion = '${WORKER_DEPLOYMENT_NAME}:${version}' AND TemporalWorkflowVersioningBehavior = 'Pinned' AND ExecutionStatus = 'Running'`;
+
+/**
+ * Lists the current version and those with open runs. The runs are counted, because Temporal calls a version `draining`
+ * for minutes after its last run has left.
+ */
+export async function versionsInUse(client: Client): Promise<WorkerVersion[]> {
+  const inUse: WorkerVersion[] = [];
+  for (const one of (await workerVersions(client)).versions) {
+    const hasRuns =
+      one.state === 'draining' && (await client.workflow.count(openRunsQuery(one.version))).count > 0;
+    if (one.state === 'current' || hasRuns) inUse.push(one);
+  }
+  return inUse;
 }
 
 /** Sets the current worker version. Returns false if `conflictToken` is stale or the version has no workers. */

@@ -1,6 +1,6 @@
 /** Checks whether Temporal workers are polling the task queues that an operation waits on. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
-import { workerVersions, type WorkerVersion } from './deployments.ts';
+import { versionsInUse, workerVersions, type WorkerVersion } from './deployments.ts';
 import { ClientError } from './errors.ts';
 
 /** Temporal's `TaskQueueType`. */
@@ -66,7 +66,10 @@ export const noPollerError = (queue: string): ClientError =>
 const pinnedVersionOf = ({
   workflowExecutionInfo,
 }: WorkflowExecutionDescription['raw']): string | undefined => {
-  const { behavior, deploymentVersion } = workflowExecutionInfo?.versioningInfo ?? {};
+  const { behavior, deploymentVersion, versioningOverride } = workflowExecutionInfo?.versioningInfo ?? {};
+  // A run that was moved names its old version in `deploymentVersion` until its next workflow task.
+  const movedTo = versioningOverride?.pinned?.version?.buildId;
+  if (movedTo) return movedTo;
   return Number(behavior) === PINNED ? (deploymentVersion?.buildId ?? undefined) : undefined;
 };
 
@@ -78,8 +81,7 @@ export async function canOperationBeQueried(client: Client, { taskQueue, raw }: 
 
 /** Lists the versions that need workers but have none: the current version, and those with open operations. */
 export async function versionsWithoutWorkers(client: Client, queue: string): Promise<WorkerVersion[]> {
-  const { versions } = await workerVersions(client);
-  const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
+  const needed = await versionsInUse(client);
   const polled = await Promise.all(
     needed.map(({ version }) => isTaskQueuePolled(client, queue, 'workflows', version)),
   );
@@ -90,7 +92,7 @@ export async function versionsWithoutWorkers(client: Client, queue: string): Pro
 export const missingWorkerAdvice = ({ version, state }: WorkerVersion): string =>
   state === 'current'
     ? `new operations cannot start; start a Temporal worker of version ${version}, or choose another with "zonewright workers promote"`
-    : `its open operations cannot continue; start a Temporal worker of version ${version} until it has drained`;
+    : `its open operations cannot continue until the current version takes them over; if that takes more than two minutes, start a Temporal worker of version ${version} until it has drained`;
 
 async function currentVersion(client: Client): Promise<string | undefined> {
   return (await workerVersions(client)).versions.find(({ state }) => state === 'current')?.version;

@@ -1,4 +1,4 @@
-/** Promotes a Temporal worker version and deletes old versions. */
+/** Promotes a Temporal worker version, moves runs to it, and deletes old versions. */
 import { type Client, isGrpcServiceError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
 import { LOCK_MANAGER_WORKFLOW_TYPE } from '../domain/lock/messages.ts';
@@ -14,6 +14,7 @@ import { SPOT_WATCH_WORKFLOW_TYPE } from '../domain/zone/operations/spot.ts';
 /** Enum values of Temporal's API. */
 const WORKFLOW_TASK_COMPLETED = 7;
 const EXCLUDE_SIGNALS_AND_UPDATES = [1, 2];
+const PINNED_OVERRIDE = 1;
 const NOT_FOUND = 5;
 
 /** Number of worker versions to keep. Temporal refuses a new version once a deployment has 100. */
@@ -70,6 +71,34 @@ async function restartRun(client: Client, workflowId: string): Promise<void> {
     reason: 'an earlier worker version became current',
     requestId: randomUUID(),
   });
+}
+
+/**
+ * Pins a run to another version, with its later runs and the children that it starts from now on. Temporal sends a
+ * workflow task that is already waiting to that version too.
+ *
+ * @returns false if the run has ended
+ */
+export async function pinRunToVersion(
+  client: Client,
+  workflowExecution: { readonly workflowId: string; readonly runId: string },
+  buildId: string,
+): Promise<boolean> {
+  const { namespace, identity } = client.options;
+  const pinned = { behavior: PINNED_OVERRIDE, version: { deploymentName: WORKER_DEPLOYMENT_NAME, buildId } };
+  try {
+    await client.workflowService.updateWorkflowExecutionOptions({
+      namespace,
+      identity,
+      workflowExecution,
+      workflowExecutionOptions: { versioningOverride: { pinned } },
+      updateMask: { paths: ['versioning_override'] },
+    });
+    return true;
+  } catch (error) {
+    if (isGrpcServiceError(error) && Number(error.code) === NOT_FOUND) return false;
+    throw error;
+  }
 }
 
 /**

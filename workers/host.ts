@@ -34,7 +34,7 @@ import { createWorkerTracing } from './tracing.ts';
 import {
   pinnedDeploymentOptions,
   registerTemporalWorkerVersion,
-  keepWorkerVersionRegistered,
+  maintainWorkerVersion,
   workflowBundleVersion,
 } from './version.ts';
 import { workflowWorkerActivities } from './workflow-activities.ts';
@@ -244,15 +244,17 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   await tracing.stop();
 }
 
-/** Registers this version with Temporal, and returns once operations can start on it. */
+/** Registers this version with Temporal, and returns once operations can start and continue on it. */
 async function registerWorkerVersion(
   { context, takesOver = false }: WorkerProcessOptions,
   bundle: { readonly codePath: string },
   ended: AbortSignal,
 ): Promise<void> {
-  const client = await connectTemporal(context, await loadPayloadCodec(context, 'workflows'));
+  const codec = await loadPayloadCodec(context, 'workflows');
+  const client = await connectTemporal(context, codec);
   ended.addEventListener('abort', () => void client.connection.close());
   const version = workflowBundleVersion(bundle);
   await registerTemporalWorkerVersion(client, version, takesOver);
-  void keepWorkerVersionRegistered(client, version, takesOver, ended);
+  const replay = () => payloadEncryptionOptions(codec, bundle);
+  await maintainWorkerVersion(client, { version, takesOver, replay }, ended);
 }

@@ -1,11 +1,14 @@
 /** Worker versioning: derives a version from the workflow bundle, and decides when it becomes the current one. */
 import type { Client } from '@temporalio/client';
-import type { WorkerDeploymentOptions } from '@temporalio/worker';
+import type { ReplayWorkerOptions, WorkerDeploymentOptions } from '@temporalio/worker';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WORKER_DEPLOYMENT_NAME, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
 import { deleteOldWorkerVersions, promoteWorkerVersion } from '../connections/version-changes.ts';
+import { reasonOf } from '../domain/failures/failure.ts';
+import { writeLog } from './log.ts';
+import { StrandedRuns } from './stranded-runs.ts';
 
 /**
  * The version of a workflow bundle: a hash of its code, which is the same wherever it was built. The source map is left
@@ -62,24 +65,45 @@ export async function registerTemporalWorkerVersion(
   }
 }
 
-/** How often to check that Temporal still has a current version. */
+/** How often to check that Temporal still has a current version, and that every version in use has workers. */
 const RECHECK_MS = 10_000;
 
-/** Runs until `ended` aborts, and registers this worker version again whenever Temporal has no current version. */
-export async function keepWorkerVersionRegistered(
+interface MaintainedVersion {
+  readonly version: string;
+  readonly takesOver: boolean;
+  /** Returns this worker's workflow bundle and data converter. */
+  readonly replay: () => ReplayWorkerOptions;
+}
+
+/** A worker's start waits this long for the first takeover, so that a worker that is ready answers for all operations. */
+const FIRST_CHECK_MS = 60_000;
+
+/**
+ * Until `ended` aborts, registers this worker version again whenever Temporal has no current version, and takes over the
+ * runs of versions without workers whenever this version is the current one. Returns after the first check.
+ */
+export async function maintainWorkerVersion(
   client: Client,
-  version: string,
-  takesOver: boolean,
+  { version, takesOver, replay }: MaintainedVersion,
   ended: AbortSignal,
 ): Promise<void> {
-  while (!ended.aborted) {
+  const stranded = new StrandedRuns(client, version, replay);
+  const logFailure = (error: unknown): void => {
+    const message = 'cannot take over the operations of other worker versions';
+    if (!ended.aborted) writeLog({ level: 'WARN', message, error: reasonOf(error) });
+  };
+  const check = async (): Promise<void> => {
     try {
-      await sleep(RECHECK_MS, undefined, { signal: ended });
-      const { versions } = await workerVersions(client);
-      if (!versions.some(({ state }) => state === 'current'))
-        await registerTemporalWorkerVersion(client, version, takesOver);
+      const current = (await workerVersions(client)).versions.find(({ state }) => state === 'current');
+      if (current === undefined) await registerTemporalWorkerVersion(client, version, takesOver);
+      else if (current.version === version) await stranded.takeOver().catch(logFailure);
     } catch {
-      // Temporal is unreachable, or the process is stopping. The next iteration, if any, tries again.
+      // Temporal is unreachable, or the process is stopping. The next check, if any, tries again.
     }
-  }
+  };
+  const first = check();
+  void first.then(async () => {
+    while (await sleep(RECHECK_MS, true, { signal: ended }).catch(() => false)) await check();
+  });
+  await Promise.race([first, sleep(FIRST_CHECK_MS, undefined, { ref: false })]);
 }

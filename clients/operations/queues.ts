@@ -1,6 +1,6 @@
 /** Checks that a worker polls each task queue that an environment needs, even if the queue is idle. */
 import type { Client } from '@temporalio/client';
-import { workerVersions } from '../../connections/deployments.ts';
+import { versionsInUse } from '../../connections/deployments.ts';
 import { isTaskQueuePolled } from '../../connections/pollers.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 
@@ -24,8 +24,7 @@ export interface QueueStatus extends RequiredTaskQueue {
  */
 export async function checkTaskQueues(client: Client, zones: readonly string[]): Promise<QueueStatus[]> {
   const { workflows, ...others } = TASK_QUEUES;
-  const { versions } = await workerVersions(client);
-  const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
+  const needed = await versionsInUse(client);
   const queues: readonly RequiredTaskQueue[] = [
     ...(needed.length === 0 ? [{ queue: workflows }] : []),
     ...needed.map(({ version }) => ({ queue: workflows, version })),

@@ -44,6 +44,8 @@ export const GATE_FILES = {
     'test/attached/buckets.test.ts': 1.5,
     'test/attached/one-shot.test.ts': 4.5,
     'test/cli/serve.test.ts': 1.1,
+    'test/cli/serve-upgrade.test.ts': 1.2,
+    'test/workers/stranded-runs.test.ts': 1.2,
     'test/cli/approvals.test.ts': 2.9,
     'test/cli/cloud.test.ts': 1.1,
     'test/cli/dashboard.test.ts': 1.1,

@@ -213,7 +213,7 @@ suite('releases side by side', () => {
   test('op list, op explain, doctor and the metric name a version that has open operations and no worker', async (t) => {
     await next.stop();
     await untilValue(polled, (seen) => seen[next.version] === 0 && seen[old.version] === 1);
-    const advice = `its open operations cannot continue; start a Temporal worker of version ${next.version} until it has drained`;
+    const advice = `its open operations cannot continue until the current version takes them over; if that takes more than two minutes, start a Temporal worker of version ${next.version} until it has drained`;
     const listed = await cli(t, 'op', 'list');
     assert.ok(listed.stdout.includes(stranded.workflowId), listed.stdout);
     assert.equal(listed.stderr, `warning: no Temporal worker runs version ${next.version}, so ${advice}\n`);

@@ -1,3 +1,3 @@
 import { released } from './toys-release.ts';
 
-export const { ToyOperation, ToyKeeper, ZoneKeeper, ZoneWatch } = released('new');
+export const { ToyOperation, ToyPatched, ToyKeeper, ZoneKeeper, ZoneWatch } = released('new');

@@ -17,13 +17,15 @@ export function released(release: string) {
   const lasting = returning(release);
   setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, lasting);
   // The old release cannot replay a run of the new one.
-  const patchedInNew = async (): Promise<string> => {
+  const withPatch = () => async (): Promise<string> => {
     if (release === 'new') patched('only-in-new');
     return returning(release)();
   };
+  const patchedInNew = withPatch();
   setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, patchedInNew);
   return {
     ToyOperation: returning(release),
+    ToyPatched: withPatch(),
     ToyKeeper: lasting,
     ZoneKeeper: patchedInNew,
     ZoneWatch: patchedInNew,

@@ -1,4 +1,4 @@
-/** `zonewright workers`: manages Temporal worker versions. An operation stays on the version that it started on. */
+/** `zonewright workers`: manages Temporal worker versions. An operation stays on its version while that has workers. */
 import { formatTable } from '../../../planning/text/table.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';

@@ -1,0 +1,238 @@
+/** Operations that the workflow code of 0.4.0 began continue on today's, on a real Temporal server with a fake cloud. */
+import { Context } from '@temporalio/activity';
+import { ApplicationFailure, type WorkflowHandle } from '@temporalio/client';
+import { TestWorkflowEnvironment } from '@temporalio/testing';
+import { Worker } from '@temporalio/worker';
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { promisify } from 'node:util';
+import { canOperationBeQueried, versionsWithoutWorkers } from '../../connections/pollers.ts';
+import { DAY } from '../../domain/durations.ts';
+import type { Explanation } from '../../domain/explain.ts';
+import type { LockRequest } from '../../domain/lock/leases.ts';
+import { LOCK_MANAGER_MESSAGES } from '../../domain/lock/messages.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { workflowBundle } from '../../workers/bundle.ts';
+import {
+  maintainWorkerVersion,
+  pinnedDeploymentOptions,
+  registerTemporalWorkerVersion,
+  workflowBundleVersion,
+} from '../../workers/version.ts';
+import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
+import { Cloud, type Script } from '../decisions/cloud.ts';
+import { World } from '../decisions/world.ts';
+import { obtainCheckout } from '../system/old-checkout.ts';
+import { untilValue } from '../waiting.ts';
+import { toyBundle } from '../workflows/toy-bundle.ts';
+import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
+
+silenceSdkLogs();
+const checkout = await obtainCheckout('0.4.0');
+/** Until the upgrade, the plans and replies come from the fake cloud of 0.4.0. */
+const old = Object.assign(
+  {},
+  ...(await Promise.all(
+    ['domain/zone-fixtures', 'decisions/cloud', 'decisions/zones', 'decisions/running-services'].map(
+      (name) => import(join(checkout, `test/${name}.ts`)),
+    ),
+  )),
+);
+const { stdout: oldBundle } = await promisify(execFile)(process.execPath, ['workers/bundle.ts'], {
+  cwd: checkout,
+  env: { ...process.env, ZONEWRIGHT_CACHE: join(cacheRoot(), 'releases/0.4.0') },
+});
+
+const extraArgs = [
+  // Temporal lists a stopped worker for minutes by default.
+  '--dynamic-config-value=matching.PollerHistoryTTL="5s"',
+  '--dynamic-config-value=matching.longPollExpirationInterval="2s"',
+  ...Object.values(SEARCH_ATTRIBUTES).map((name) => `--search-attribute=${name}=Keyword`),
+];
+const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
+const env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs } });
+const { client, nativeConnection: connection } = env;
+const stops = new Set<() => Promise<void>>();
+after(async () => {
+  await Promise.all([...stops].map((stop) => stop()));
+  await env.teardown();
+});
+
+function run(worker: Worker, ended = new AbortController()): () => Promise<void> {
+  const running = worker.run();
+  const stop = async (): Promise<void> => {
+    stops.delete(stop);
+    ended.abort();
+    worker.shutdown();
+    await running;
+  };
+  stops.add(stop);
+  return stop;
+}
+
+/** Starts a `workflows` worker as `serve` does, and returns the function that stops it. */
+async function serve(bundle: { readonly codePath: string }): Promise<() => Promise<void>> {
+  const [version, ended] = [workflowBundleVersion(bundle), new AbortController()];
+  const worker = await Worker.create({
+    connection,
+    taskQueue: TASK_QUEUES.workflows,
+    workflowBundle: bundle,
+    workerDeploymentOptions: pinnedDeploymentOptions(version),
+    ...workflowWorkerActivities(),
+  });
+  const stop = run(worker, ended);
+  await registerTemporalWorkerVersion(client, version, true);
+  const replay = () => ({ workflowBundle: bundle });
+  await maintainWorkerVersion(client, { version, takesOver: true, replay }, ended.signal);
+  return stop;
+}
+
+/** The fake cloud of each operation, by workflow id. Every lock request is granted. */
+const clouds = new Map<string, Cloud>();
+async function perform(activity: string, input: unknown): Promise<unknown> {
+  const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
+  if (!activity.startsWith('keeper.')) return clouds.get(workflowId)?.perform(activity, input);
+  if (activity !== 'keeper.ask') return undefined;
+  const { operation, zone } = input as LockRequest;
+  const answer = { kind: 'granted', operation, fence: { zone, epoch: 1, number: 1, operation } };
+  await client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
+  throw ApplicationFailure.create({ type: 'NotYet', message: 'asked', nextRetryDelay: '1 minute' });
+}
+const names = [...Cloud.activities, ...old.Cloud.activities, 'keeper.ask', 'keeper.release', 'keeper.yield'];
+const activities = Object.fromEntries(names.map((name) => [name, (input: unknown) => perform(name, input)]));
+for (const taskQueue of [TASK_QUEUES.aws, TASK_QUEUES.pki, TASK_QUEUES.keeper, zoneQueue('zone03')])
+  run(await Worker.create({ connection, taskQueue, activities }));
+
+const explain = async (handle: WorkflowHandle): Promise<Partial<Explanation>> =>
+  (await handle.describe()).memo?.['explain'] ?? {};
+const control = (handle: WorkflowHandle, name: string, args: object = {}): Promise<unknown> =>
+  handle.executeUpdate(name, { args: [{ actor: 'bob', reason: 'because', ...args }] });
+const waitForQuestion = async (handle: WorkflowHandle, id: RegExp): Promise<string | undefined> =>
+  (
+    await untilValue(
+      () => explain(handle),
+      ({ question }) => id.test(question?.id ?? ''),
+      60,
+    )
+  ).question?.id;
+const assertAborted = (handle: WorkflowHandle): Promise<void> =>
+  assert.rejects(handle.result(), (error: Error) => (error.cause as ApplicationFailure).type === 'Aborted');
+
+async function begin(type: string, workflowId: string, input: object, world: World, script: Script = {}) {
+  clouds.set(workflowId, new old.Cloud(world, script));
+  const args = [{ actor: 'alice', environment: 'prod.example.com', zone: 'zone03', ...input }];
+  const handle = await client.workflow.start(type, { taskQueue: TASK_QUEUES.workflows, workflowId, args });
+  await control(handle, 'decide', { question: await waitForQuestion(handle, /^approve/), choice: 'approve' });
+  return handle;
+}
+
+/** Starts an update of two worker nodes, and returns when it waits for a window that opens in `inMs`. */
+async function beginUpdate(id: string, inMs: number): Promise<WorkflowHandle> {
+  const spec = old.zoneSpec({ ...old.withWorkers(2), workers: [{ instanceType: 'm6i.large', count: 2 }] });
+  const input = { bucket: 'store', spec, window: 'Sat 02:00-06:00', imageId: old.zoneFacts().imageId };
+  const handle = await begin('UpdateZone', id, input, old.activeZone(old.withWorkers(2)), {
+    'window.opens': ({ nowMs }) => nowMs + inMs,
+  });
+  const isWaiting = ({ waits = [] }: Partial<Explanation>) => waits.some(({ what }) => /window/.test(what));
+  await untilValue(() => explain(handle), isWaiting, 60);
+  return handle;
+}
+
+/** Starts a roll, and returns when it asks whether to continue after its canary. */
+async function beginRoll(id: string): Promise<WorkflowHandle> {
+  const spec = { ...old.servicesOf({ web: 'web:2' }).web, strategy: { canary: { instances: 1 } } };
+  const world = old.withServices(old.activeZone(), old.servicesOf({ web: 'web:1' }));
+  const input = { bucket: 'store', service: 'web', spec };
+  const handle = await begin('RollingServiceUpdate', id, input, world);
+  await waitForQuestion(handle, /^canary/);
+  return handle;
+}
+
+const stepsOf = (id: string, pattern: RegExp): string[] =>
+  (clouds.get(id)?.world.things ?? []).map(({ owner }) => owner.step).filter((step) => pattern.test(step));
+
+test("waiting operations of 0.4.0 continue on today's worker, and an abort reaches them", async () => {
+  const stopOld = await serve({ codePath: oldBundle.trim() });
+  const [roll, abortedRoll, abortedUpdate] = await Promise.all([
+    beginRoll('roll'),
+    beginRoll('aborted-roll'),
+    beginUpdate('aborted-update', DAY),
+  ]);
+  const update = await beginUpdate('update', 4_000);
+  await stopOld();
+  // The window opens, and an abort is sent, while no worker runs.
+  await untilValue(
+    () => update.describe(),
+    ({ raw }) => Boolean(raw.pendingWorkflowTask),
+  );
+  const aborting = control(abortedRoll, 'abort');
+  for (const [id, { world }] of clouds)
+    clouds.set(id, new Cloud(Object.assign(new World(), world), { 'window.opens': ({ nowMs }) => nowMs }));
+
+  const stop = await serve(await workflowBundle());
+  await update.result();
+  assert.deepEqual(stepsOf('update', /worker-\d\/instance$/), [
+    'machines/worker-2/instance',
+    'machines/worker-3/instance',
+  ]);
+  await aborting;
+  await assertAborted(abortedRoll);
+  assert.deepEqual(stepsOf('aborted-roll', /web\/g\d$/), ['services/web/g1']);
+  // Temporal still calls the old version draining, but no command may warn of it.
+  await untilValue(
+    () => versionsWithoutWorkers(client, TASK_QUEUES.workflows),
+    (found) => found.length === 0,
+  );
+  assert.ok(await canOperationBeQueried(client, await roll.describe()));
+  await control(roll, 'decide', { question: await waitForQuestion(roll, /^canary/), choice: 'continue' });
+  await roll.result();
+  assert.deepEqual(stepsOf('roll', /web\/g\d$/), ['services/web/g2']);
+  await control(abortedUpdate, 'abort');
+  await assertAborted(abortedUpdate);
+  await stop();
+});
+
+test('a run stays on a version that has workers, or that alone can replay it, and can move twice', async () => {
+  const [first, second] = await Promise.all(
+    ['old', 'new'].map((name) => toyBundle(`test/workflows/toys-release-${name}.ts`)),
+  );
+  assert.ok(first && second);
+  const start = async (type: string, workflowId = type): Promise<WorkflowHandle> => {
+    const handle = await client.workflow.start(type, { workflowId, taskQueue: TASK_QUEUES.workflows });
+    const query = `WorkflowId = '${workflowId}' AND TemporalWorkflowVersioningBehavior = 'Pinned'`;
+    await untilValue(
+      () => client.workflow.count(query),
+      ({ count }) => count === 1,
+    );
+    return handle;
+  };
+  const endOf = (handle: WorkflowHandle) => handle.signal('go-on').then(() => handle.result());
+  const waitForMove = (handle: WorkflowHandle, bundle: typeof first) =>
+    untilValue(
+      async () => (await handle.describe()).raw.workflowExecutionInfo?.versioningInfo?.versioningOverride,
+      (override) => override?.pinned?.version?.buildId === workflowBundleVersion(bundle),
+      60,
+    );
+
+  const stopFirst = await serve(first);
+  const [beside, moved] = [await start('ToyOperation', 'beside'), await start('ToyOperation', 'moved')];
+  const stopSecond = await serve(second);
+  assert.equal(await endOf(beside), 'old');
+  await stopFirst();
+  await waitForMove(moved, second);
+
+  const patched = await start('ToyPatched');
+  await stopSecond();
+  await serve(first);
+  await waitForMove(moved, first);
+  assert.equal(await endOf(moved), 'old');
+  await serve(second);
+  const { versioningInfo } = (await patched.describe()).raw.workflowExecutionInfo ?? {};
+  assert.ok(!versioningInfo?.versioningOverride);
+  assert.equal(await endOf(patched), 'new');
+});

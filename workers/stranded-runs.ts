@@ -1,0 +1,84 @@
+/**
+ * Moves the open runs of a worker version that has no workers left to the current version. Each history is replayed
+ * first, because a run that this code cannot replay would stay stuck here even if its old workers returned.
+ */
+import type { Client } from '@temporalio/client';
+import { Worker, type ReplayWorkerOptions } from '@temporalio/worker';
+import { openRunsQuery } from '../connections/deployments.ts';
+import { versionsWithoutWorkers } from '../connections/pollers.ts';
+import { pinRunToVersion } from '../connections/version-changes.ts';
+import { MINUTE } from '../domain/durations.ts';
+import { TASK_QUEUES } from '../domain/queues.ts';
+import { writeLog } from './log.ts';
+
+/** How soon a run that failed its replay is tried, and reported, again. */
+const RETRY_MS = 10 * MINUTE;
+/** Without this the SDK replays in the main thread, where it would hold up the heartbeats of this process's activities. */
+const IN_OWN_THREAD = { debugMode: false };
+
+interface StrandedRun {
+  readonly workflowId: string;
+  readonly runId: string;
+  readonly version: string;
+}
+
+export class StrandedRuns {
+  readonly #client: Client;
+  readonly #version: string;
+  readonly #replay: () => ReplayWorkerOptions;
+  /** When the last replay failed, by run id. */
+  readonly #refusedAt = new Map<string, number>();
+
+  /**
+   * @param version this worker's version
+   * @param replay returns this worker's workflow bundle and data converter
+   */
+  constructor(client: Client, version: string, replay: () => ReplayWorkerOptions) {
+    this.#client = client;
+    this.#version = version;
+    this.#replay = replay;
+  }
+
+  /** Moves each stranded run that replays to this worker's version, which must be the current one. */
+  async takeOver(): Promise<void> {
+    const runs = await this.#list();
+    if (runs.size === 0) return;
+    const options = { ...this.#replay(), ...IN_OWN_THREAD };
+    const replays = Worker.runReplayHistories(options, this.#histories(runs.values()));
+    for await (const { workflowId, error } of replays) {
+      const run = runs.get(workflowId);
+      if (run === undefined) continue;
+      if (error === undefined) await this.#move(run);
+      else this.#refuse(run, error);
+    }
+  }
+
+  /** Returns the runs by workflow id. */
+  async #list(): Promise<Map<string, StrandedRun>> {
+    const runs = new Map<string, StrandedRun>();
+    for (const { version } of await versionsWithoutWorkers(this.#client, TASK_QUEUES.workflows)) {
+      if (version === this.#version) continue;
+      for await (const { workflowId, runId } of this.#client.workflow.list({ query: openRunsQuery(version) }))
+        if (performance.now() - (this.#refusedAt.get(runId) ?? -Infinity) > RETRY_MS)
+          runs.set(workflowId, { workflowId, runId, version });
+    }
+    return runs;
+  }
+
+  async *#histories(runs: Iterable<StrandedRun>) {
+    for (const { workflowId, runId } of runs)
+      yield { workflowId, history: await this.#client.workflow.getHandle(workflowId, runId).fetchHistory() };
+  }
+
+  async #move({ workflowId, runId, version }: StrandedRun): Promise<void> {
+    if (!(await pinRunToVersion(this.#client, { workflowId, runId }, this.#version))) return;
+    const message = `moved an open operation from version ${version}, which has no workers, to ${this.#version}`;
+    writeLog({ level: 'INFO', message, operation: workflowId, run: runId });
+  }
+
+  #refuse({ workflowId, runId, version }: StrandedRun, error: Error): void {
+    this.#refusedAt.set(runId, performance.now());
+    const message = `version ${this.#version} cannot replay an open operation; start a Temporal worker of version ${version} to finish it`;
+    writeLog({ level: 'ERROR', message, operation: workflowId, run: runId, error: error.message });
+  }
+}
