@@ -146,8 +146,9 @@ class ControlPlane {
 
   async #startTemporal(): Promise<void> {
     const { signal } = this.#stopping;
-    const obtain = (): Promise<string> =>
+    const obtain = ({ pinned }: { readonly pinned: boolean }): Promise<string> =>
       obtainToolByName('temporal', {
+        pinned,
         onProgress: createProgressEstimator(this.#log),
         signal,
       });

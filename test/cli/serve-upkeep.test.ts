@@ -1,12 +1,11 @@
-/** What keeps `serve` working as time passes: credentials expire, and other programs are installed. */
+/** What keeps `serve` working as time passes: credentials expire, and roles change. */
 import assert from 'node:assert/strict';
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { getCallerIdentity } from '../../planning/account/account.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
 import { checkHealth, createCredentialsCheck } from '../../clients/serve/health.ts';
-import { programForDatabase } from '../../clients/serve/temporal-program.ts';
 import { withServerAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { signIn } from '../activities/aws-sessions.ts';
@@ -63,23 +62,4 @@ test("a server uses the aws worker's role if it may assume it", async () => {
 test('an error in the credentials of a context does not print them', () => {
   const issue = { path: 'aws.credentials.sessionToken', value: 'FwoGZXIvYXdz', expected: 'no such key' };
   assert.doesNotMatch(new InvalidInput('the context', [issue]).message, /FwoG/);
-});
-
-test("Temporal's database stays with its program, and is copied before another version opens it", async (t) => {
-  delete process.env.ZONEWRIGHT_TEMPORAL;
-  const { folder } = createTestUser(t);
-  const startWith = (name, version) => {
-    writeFileSync(join(folder, name), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 });
-    return programForDatabase(
-      folder,
-      async () => join(folder, name),
-      () => {},
-    );
-  };
-  const copies = () =>
-    globSync(join(folder, 'before-*/temporal.db')).map((path) => readFileSync(path, 'utf8'));
-  const first = await startWith('first', 1);
-  writeFileSync(join(folder, 'temporal.db'), 'histories');
-  assert.deepEqual([await startWith('on-path', 2), copies()], [first, []]);
-  assert.deepEqual([await startWith('first', 3), copies()], [first, ['histories']]);
 });
