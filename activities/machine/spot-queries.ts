@@ -36,6 +36,11 @@ interface SpotPollInput {
 const NOTICE_POLLS = 2.5;
 /** Unless the notices change, only every fourth round reads the manifest and the instances. */
 const FULL_CHECK_ROUNDS = 4;
+/**
+ * This activity runs permanently, and Temporal persists every heartbeat and Temporal Cloud bills it. The workflow's
+ * heartbeat timeout of 30 s alone decides how soon another worker takes over.
+ */
+const HEARTBEAT_MS = 20_000;
 
 const idsOf = (nodes: readonly SpotNode[]): string[] => nodes.map(({ instanceId }) => instanceId);
 
@@ -55,23 +60,27 @@ export const spotQueries = (
   };
   return {
     /** Polls until another node is interrupted, the zone has nothing left to watch, or `limitMs` has passed. */
-    'spot.watch': asActivity('watch the spot nodes', async ({ zone, known, limitMs }: SpotPollInput) => {
-      const signal = Context.current().cancellationSignal;
-      const end = Date.now() + limitMs;
-      for (let round = 0, before = ''; ; round++) {
-        const notices = await readNotices(ec2, signal);
-        const current = [...notices.keys()].join();
-        if (current !== before || round % FULL_CHECK_ROUNDS === 0) {
-          const { active, nodes } = await readZone(zone, signal);
-          const others = nodes.filter(({ instanceId }) => !known.includes(instanceId));
-          const found = idsOf(await interruptedAmong(ec2, others, notices, signal));
-          if (!active || found.length > 0 || Date.now() >= end)
-            return { active, found, known: idsOf(nodes).filter((id) => known.includes(id)) };
+    'spot.watch': asActivity(
+      'watch the spot nodes',
+      async ({ zone, known, limitMs }: SpotPollInput) => {
+        const signal = Context.current().cancellationSignal;
+        const end = Date.now() + limitMs;
+        for (let round = 0, before = ''; ; round++) {
+          const notices = await readNotices(ec2, signal);
+          const current = [...notices.keys()].join();
+          if (current !== before || round % FULL_CHECK_ROUNDS === 0) {
+            const { active, nodes } = await readZone(zone, signal);
+            const others = nodes.filter(({ instanceId }) => !known.includes(instanceId));
+            const found = idsOf(await interruptedAmong(ec2, others, notices, signal));
+            if (!active || found.length > 0 || Date.now() >= end)
+              return { active, found, known: idsOf(nodes).filter((id) => known.includes(id)) };
+          }
+          before = current;
+          await sleep(NOTICE_POLLS * pollMs, undefined, { signal });
         }
-        before = current;
-        await sleep(NOTICE_POLLS * pollMs, undefined, { signal });
-      }
-    }),
+      },
+      HEARTBEAT_MS,
+    ),
 
     /** Returns which of these instances are still spot nodes of the zone, and which of those are interrupted. */
     'spot.look': asActivity(
