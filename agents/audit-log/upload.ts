@@ -5,10 +5,12 @@
 import { hash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { AUDIT_LOG_FOLDER } from '../../domain/machines/audit-log.ts';
+import { AUDIT_LOG_FOLDER, AUDIT_UPLOADED_METRIC } from '../../domain/machines/audit-log.ts';
+import { TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import type { MachineFiles } from '../host/files.ts';
 
 const POSITION_PATH = '/var/lib/zonewright-audit-log/position';
+const METRIC_PATH = `${TEXTFILE_METRICS_DIR}/audit-log.prom`;
 const MAX_CHUNK_BYTES = 8 * 1024 * 1024;
 /** The start of a file has the unique id of its first event, and so identifies it after rotation has renamed it. */
 const IDENTIFYING_BYTES = 128;
@@ -24,6 +26,9 @@ export async function uploadNewAuditEvents(
   put: (chunk: Buffer) => Promise<void>,
   maxChunkBytes: number = MAX_CHUNK_BYTES,
 ): Promise<void> {
+  const began = Date.now();
+  // A director whose first upload never succeeds must have the metric too, or no alert would fire.
+  if (files.read(METRIC_PATH) === undefined) writeUploadedMetric(files, began);
   const names = logFileNames(files);
   const opened: LogFile[] = [];
   try {
@@ -40,9 +45,14 @@ export async function uploadNewAuditEvents(
         files.write({ path: POSITION_PATH, text: `${id} ${offset}` });
       }
     }
+    writeUploadedMetric(files, began);
   } finally {
     for (const { descriptor } of opened) closeSync(descriptor);
   }
+}
+
+function writeUploadedMetric(files: MachineFiles, atMs: number): void {
+  files.write({ path: METRIC_PATH, text: `${AUDIT_UPLOADED_METRIC} ${Math.floor(atMs / 1_000)}\n` });
 }
 
 /** Oldest first: `audit-<time>.log` sorts before `audit.log`. */

@@ -4,6 +4,8 @@ import { type Agent, type AgentSettings, nodeJsAgentExecStartLine } from './agen
 
 /** Where the API server writes and rotates its audit log. */
 export const AUDIT_LOG_FOLDER = '/var/log/kubernetes';
+/** Name of the metric for when the zone store last had all of a director's audit events. */
+export const AUDIT_UPLOADED_METRIC = 'zonewright_audit_log_uploaded_timestamp_seconds';
 
 const settings = z.strictObject({});
 const AUDIT_LOG_SETTINGS: AgentSettings<typeof settings> = {

@@ -5,6 +5,7 @@ import { test, type TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { uploadNewAuditEvents } from '../../agents/audit-log/upload.ts';
 import { AUDIT_LOG_FOLDER } from '../../domain/machines/audit-log.ts';
+import { TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
 
 const eventOf = (id: number): string => `${JSON.stringify({ auditID: id, padding: 'x'.repeat(200) })}\n`;
@@ -16,6 +17,7 @@ function openLog(t: TestContext) {
   const path = (name: string): string => files.at(`${AUDIT_LOG_FOLDER}/${name}.log`);
   mkdirSync(files.at(AUDIT_LOG_FOLDER), { recursive: true });
   return {
+    metric: () => files.read(`${TEXTFILE_METRICS_DIR}/audit-log.prom`) ?? '',
     append: (text: string) => appendFileSync(path('audit'), text),
     rotate: (second: number) => renameSync(path('audit'), path(`audit-2026-01-01T00-00-0${second}.000`)),
     deleteRotated: (second: number) => rmSync(path(`audit-2026-01-01T00-00-0${second}.000`)),
@@ -71,4 +73,19 @@ test('a line that is longer than a chunk does not block the events after it', as
   const text = `${'x'.repeat(700)}\n${eventsOf(1)}`;
   log.append(text);
   assert.equal((await log.upload()).join(''), text);
+});
+
+test('the metric stands still while uploads fail, also from the first attempt', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: 100_000 });
+  const log = openLog(t);
+  const metricAfter = async (failAfter?: number): Promise<string> => {
+    await log.upload(failAfter).catch(() => undefined);
+    t.mock.timers.tick(30_000);
+    return log.metric();
+  };
+  log.append(eventsOf(1, 2, 3));
+  assert.deepEqual(
+    [await metricAfter(0), await metricAfter(1), await metricAfter(), await metricAfter(0)],
+    [100, 100, 160, 190].map((seconds) => `zonewright_audit_log_uploaded_timestamp_seconds ${seconds}\n`),
+  );
 });

@@ -1,9 +1,10 @@
 /** The monitoring examples must be valid, and they and the docs must refer only to existing metrics. */
 import assert from 'node:assert/strict';
-import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { AUDIT_UPLOADED_METRIC } from '../../domain/machines/audit-log.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { skipWithout } from '../optional-tools.ts';
@@ -28,6 +29,7 @@ test('every metric is documented, and the alerts and dashboard use only existing
     'clients/metrics/*.ts',
     'activities/cloud/aws/request-metrics.ts',
     'agents/router/metrics.ts',
+    'domain/machines/audit-log.ts',
     'domain/machines/monitoring.ts',
   );
   assert.ok(ours.length > 10, ours.join());
@@ -54,6 +56,31 @@ test("promtool accepts the zones' monitoring configuration", { skip }, async () 
   const config = await runCommand(promtool, ['check', 'config', '--syntax-only', 'prometheus.yml'], { cwd });
   assert.match(config, /SUCCESS/);
   assert.match(await runCommand(promtool, ['check', 'rules', 'alerts.yml'], { cwd }), /SUCCESS: \d+ rules/);
+});
+
+test('an alert fires 12 minutes after the last upload of the audit log', { skip }, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-alerts-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const series = (instance: string, values: string) => ({
+    series: `${AUDIT_UPLOADED_METRIC}{instance="${instance}"}`,
+    values,
+  });
+  const firing = (time: string, instances: string[]) => ({
+    expr: 'count by (instance) (ALERTS{alertname="AuditLogBehind", alertstate="firing"})',
+    eval_time: time,
+    exp_samples: instances.map((instance) => ({ labels: `{instance="${instance}"}`, value: 1 })),
+  });
+  const tests = [
+    {
+      interval: '1m',
+      input_series: [series('uploading', '0+60x20'), series('stopped', '0x20')],
+      promql_expr_test: [firing('11m', []), firing('13m', ['stopped'])],
+    },
+  ];
+  const rules = join(root, 'examples/images/zone/files/monitoring/alerts.yml');
+  writeFileSync(join(folder, 'test.yml'), JSON.stringify({ rule_files: [rules], tests }));
+  const promtool = await obtainToolByName('promtool');
+  assert.match(await runCommand(promtool, ['test', 'rules', 'test.yml'], { cwd: folder }), /SUCCESS/);
 });
 
 test("HAProxy accepts the configuration that exposes the etcd members' metrics", async (t) => {

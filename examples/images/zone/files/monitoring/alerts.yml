@@ -90,6 +90,15 @@ groups:
           summary: 'Renewal of {{ $labels.certificate }} on {{ $labels.instance }} is overdue'
           do: 'zonewright node logs {{ $externalLabels.zone }} {{ $labels.instance }} --unit zonewright-join'
 
+      # The director keeps a gigabyte of events, and uploads them once it can.
+      - alert: AuditLogBehind
+        expr: time() - zonewright_audit_log_uploaded_timestamp_seconds > 600
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} has not uploaded its audit log for {{ $value | humanizeDuration }}'
+          do: 'zonewright node logs {{ $externalLabels.zone }} {{ $labels.instance }} --unit zonewright-audit-log'
+
       - alert: LogsForgotten
         expr: sum(vl_data_size_bytes) > 0.9 * sum(vl_max_disk_space_usage_bytes)
         for: 5m
