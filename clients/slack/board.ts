@@ -16,7 +16,7 @@ import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { renderOperationMessage } from './blocks.ts';
 import { slackRetryAfterSeconds, type SlackChannel } from './channel.ts';
 import { readPostedMessages, readPostedReplyDedupKeys, type PostedMessage } from './posted-messages.ts';
-import { threadReplies } from './thread.ts';
+import { threadReplies, type ThreadReply } from './thread.ts';
 
 export interface OperationBoardOptions {
   readonly temporal: Client;
@@ -25,6 +25,8 @@ export interface OperationBoardOptions {
   readonly channelId: string;
   readonly botId: string;
   readonly channel: SlackChannel;
+  /** The id of the user group that urgent replies mention. */
+  readonly mention?: string | undefined;
   /** Returns the URL of an operation in the Temporal UI. */
   readonly link: (operation: Pick<OperationSummary, 'id' | 'runId'>) => string | undefined;
   /** Reads the steps from the stored record of an ended operation. Returns undefined if it has no record. */
@@ -201,16 +203,25 @@ export class OperationBoard {
     } else if (shown.message !== text && !ended) await channel.update(rendered, { ...metadata, ts });
     shown.message = text;
     shown.lines ??= await readPostedReplyDedupKeys(slack, channelId, ts);
-    for (const line of threadReplies(status.explanation, status.progress, tracked.endedAt)) {
-      if (shown.lines.has(line.key)) continue;
-      await channel.line(ts, line.key, line.text);
-      shown.lines.add(line.key);
-    }
+    await this.#reply(ts, threadReplies(status.explanation, status.progress, tracked.endedAt), shown.lines);
     if (!ended) return;
     // Mark the message as ended last, so that a restarted bot still posts any missing thread replies.
     await channel.update(rendered, { ...metadata, ts, ended });
     (await this.#postedMessages()).set(tracked.operation, { ...metadata, ts, ended });
     this.#shown.delete(tracked.operation);
+  }
+
+  /** Posts the new replies. Slack shows a thread only to its followers, so the newest urgent one also goes to the channel. */
+  async #reply(ts: string, replies: readonly ThreadReply[], posted: Set<string>): Promise<void> {
+    const { channel, mention } = this.#options;
+    const urgent = replies.findLast(({ key, isUrgent }) => isUrgent && !posted.has(key));
+    for (const { key, text } of replies) {
+      if (posted.has(key)) continue;
+      const broadcast = key === urgent?.key;
+      const prefix = broadcast && mention !== undefined ? `<!subteam^${mention}> ` : '';
+      await channel.line(ts, key, prefix + text, broadcast);
+      posted.add(key);
+    }
   }
 
   /**

@@ -107,6 +107,7 @@ export class SlackBot {
       slack,
       channelId: policy.channel,
       botId,
+      mention: policy.mention,
       channel: new SlackChannel(slack, policy.channel, this.#stop.signal, spaceMs),
       link: (run) => this.#link(run),
       recordedSteps: this.#options.recordedSteps ?? stepsInStore(session),

@@ -57,10 +57,13 @@ export class SlackChannel {
     );
   }
 
-  /** Posts a reply in a message's thread. */
-  async line(ts: string, key: string, text: string): Promise<void> {
+  /** Posts a reply in a message's thread. With `broadcast`, Slack shows it in the channel too. */
+  async line(ts: string, key: string, text: string, broadcast = false): Promise<void> {
     const metadata = { event_type: THREAD_REPLY_EVENT_TYPE, event_payload: { key } };
-    await this.#send(() => this.#slack.chat.postMessage({ ...this.#common, thread_ts: ts, text, metadata }));
+    const reply = { ...this.#common, thread_ts: ts, text, metadata };
+    await this.#send(() =>
+      this.#slack.chat.postMessage(broadcast ? { ...reply, reply_broadcast: true } : reply),
+    );
   }
 
   get #common() {

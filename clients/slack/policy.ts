@@ -40,10 +40,12 @@ const types = z
   )
   .default([]);
 
+const groupId = z.string().regex(/^S[A-Z0-9]+$/, 'id of a Slack user group, e.g. "S012AB3CD"');
+
 const rule = z.strictObject({
   /** The Slack users that this rule applies to. They are given by id, because users can change their names. */
   users: z.array(z.string().regex(/^[UW][A-Z0-9]+$/, 'id of a Slack user, e.g. "U012AB3CD"')).default([]),
-  groups: z.array(z.string().regex(/^S[A-Z0-9]+$/, 'id of a Slack user group, e.g. "S012AB3CD"')).default([]),
+  groups: z.array(groupId).default([]),
   /** Operation types that these users may start. */
   start: types,
   /** Extends `"*"` in `start` to the destructive types, and allows options that delete data or replace a schedule. */
@@ -55,6 +57,8 @@ const rule = z.strictObject({
 export const policySchema = z.strictObject({
   /** The channel in which the bot posts one message per operation. */
   channel: z.string().regex(/^[CG][A-Z0-9]+$/, 'id of a Slack channel, e.g. "C012AB3CD"'),
+  /** The user group to mention when an operation asks a question, makes no progress or fails. */
+  mention: groupId.exactOptional(),
   /** Folder with the zone files, services files and recipes that commands may name. */
   files: z.string().min(1).exactOptional(),
   /** Folder with the recipes that commands may name. Default: `files`. */

@@ -9,10 +9,12 @@ export interface ThreadReply {
   readonly key: string;
   readonly text: string;
   readonly at: string;
+  /** True for what needs a user: a question, no progress, or the failure of the operation. */
+  readonly isUrgent?: boolean;
 }
 
-/** Slack splits a text of more than 4,000 characters into several messages. */
-const MAX_TEXT = 4_000;
+/** Slack splits a text of more than 4,000 characters into several messages. The rest is for a mention. */
+const MAX_TEXT = 3_950;
 
 /** Builds the replies that an operation's Slack thread should have, oldest first. */
 export function threadReplies(
@@ -33,7 +35,8 @@ export function threadReplies(
   const { state, headline } = explanation;
   const mark = state === 'done' ? ':white_check_mark:' : ':x:';
   const how = headline === state ? '' : `\n${codeBlock(headline)}`;
-  return [...lines, { key: 'ended', at: endedAt, text: `${mark} ${state} ${slackDate(endedAt)}${how}` }];
+  const text = `${mark} ${state} ${slackDate(endedAt)}${how}`;
+  return [...lines, { key: 'ended', at: endedAt, text, isUrgent: state === 'failed' }];
 }
 
 const failures = (progress: OperationProgress | undefined): ThreadReply[] =>
@@ -56,6 +59,7 @@ const questions = ({ question }: Explanation): ThreadReply[] =>
         {
           key: `asked:${question.id}:${question.askedAt}`,
           at: question.askedAt,
+          isUrgent: true,
           text: `:question: ${truncateEscaped(escapeMrkdwn(question.text), 3_000)} (${question.choices.map(inlineCode).join(', ')}; ${inlineCode(question.default)} at ${slackDate(question.deadline)})`,
         },
       ];
@@ -85,5 +89,6 @@ const lateWaits = ({ state, question, waits }: Explanation): ThreadReply[] =>
     : waits.map(({ what, since }) => ({
         key: `late:${what}:${since}`,
         at: since,
+        isUrgent: true,
         text: `:warning: no progress: waiting for ${escapeMrkdwn(what)} since ${slackDate(since)}`,
       }));

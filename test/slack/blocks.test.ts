@@ -208,3 +208,12 @@ test('a plan under an approval question is shown whole, or else has no Approve b
     }
   }
 });
+
+test('a wait without progress is urgent, and an ordinary wait or an abort is not', () => {
+  const { question: _, ...late } = { ...blocked, waits: [{ what: 'the node', since: at }] };
+  const urgent = (explanation: Explanation, endedAt?: string) =>
+    threadReplies(explanation, undefined, endedAt).flatMap(({ isUrgent, text }) => (isUrgent ? [text] : []));
+  assert.match(urgent(late).join(), /^:warning: no progress: waiting for the node/);
+  assert.deepEqual(urgent({ ...late, state: 'waiting' }), []);
+  assert.deepEqual(urgent({ ...late, state: 'aborted' }, at), []);
+});

@@ -56,7 +56,7 @@ export class SlackBotFixture {
     return laboratory;
   }
 
-  async startBot(transport: 'http' | 'socket' = 'http'): Promise<void> {
+  async startBot(transport: 'http' | 'socket' = 'http', mention?: string): Promise<void> {
     const { slack, frame } = this;
     const context = {
       name: 'toy',
@@ -77,7 +77,7 @@ export class SlackBotFixture {
           transport === 'http'
             ? { kind: 'http', port: 0, signingSecret: slack.signingSecret }
             : { kind: 'socket', port: 0, appToken: slack.appToken },
-        policy,
+        policy: mention === undefined ? policy : policySchema.parse({ ...policy, mention }),
         apiUrl: `${slack.url}/api/`,
       },
       commands: [this.#command],

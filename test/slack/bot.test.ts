@@ -48,6 +48,10 @@ test('an operation has one message that is updated in place, and its events go t
   assert.match(thread[0] ?? '', /^:question: Make the toy zone\?/);
   assert.match(thread[1] ?? '', /^:ballot_box_with_check: <@U0BOB> decided `approve`: looks right$/);
   assert.match(thread[2] ?? '', /^:white_check_mark: done/);
+  assert.deepEqual(
+    lab.slack.threadOf(ended).map(({ subtype }) => subtype),
+    ['thread_broadcast', undefined, undefined],
+  );
   const [decision] = (await explain(run)).decisions;
   assert.deepEqual([decision?.actor, decision?.actorName], ['slack:U0BOB', 'bob']);
 });
@@ -88,6 +92,27 @@ test('a failed step is posted to the thread with its full error', async () => {
   await lab.slack.submit('it was the quota');
   await run.handle.result();
   await lab.message(run.workflowId, hasEnded);
+});
+
+test('a question and a failure also reach the channel, once, and mention the group', async (t) => {
+  const restart = (mention?: string) => lab.stopBot().then(() => lab.startBot('http', mention));
+  await restart(GROUP);
+  t.after(() => restart());
+  const run = await lab.toy({ zone: 'zone09.toy' }, (cloud) =>
+    cloud.fail('role.create role', { type: 'CloudRefused', retryable: false }),
+  );
+  await lab.message(run.workflowId, (one) => lab.slack.threadOf(one).some(({ subtype }) => subtype));
+  await restart(GROUP);
+  await run.handle.terminate('no more');
+  const thread = lab.slack.threadOf(await lab.message(run.workflowId, hasEnded));
+  assert.deepEqual(
+    thread.map(({ subtype, text: line }) => [subtype, /^.*?:\w+:/.exec(line)?.[0]]).toSorted(),
+    [
+      [undefined, ':x:'],
+      ['thread_broadcast', `<!subteam^${GROUP}> :question:`],
+      ['thread_broadcast', `<!subteam^${GROUP}> :x:`],
+    ],
+  );
 });
 
 test('buttons pause and resume an operation', async () => {

@@ -33,6 +33,8 @@ export interface PostedMessage {
   readonly channel: string;
   readonly ts: string;
   readonly thread_ts?: string;
+  /** Set on a reply that the channel shows too. */
+  readonly subtype?: 'thread_broadcast';
   text: string;
   blocks: ReadonlyArray<{ readonly type: string; readonly elements?: readonly Button[] }>;
   metadata?: { readonly event_type: string; readonly event_payload: Record<string, unknown> };
@@ -368,6 +370,7 @@ export class SlackStandIn {
       channel: CHANNEL,
       ts,
       ...(thread === undefined ? {} : { thread_ts: thread }),
+      ...(form['reply_broadcast'] === 'true' ? { subtype: 'thread_broadcast' as const } : {}),
       ...contentOf(form),
       updates: 0,
     });
@@ -399,10 +402,13 @@ export class SlackStandIn {
     return { ok: true, view: this.views.at(-1) };
   }
 
-  /** Returns top-level messages in pages, newest first. Metadata is included only on request. */
+  /** Returns the channel's messages in pages, newest first. Metadata is included only on request. */
   #history(form: Args): object {
     if (form['channel'] !== CHANNEL) return { ok: false, error: 'channel_not_found' };
-    const all = this.board.filter(({ ts }) => Number(ts) >= Number(form['oldest'] ?? 0)).toReversed();
+    const inChannel = this.messages.filter(
+      ({ thread_ts: thread, subtype }) => thread === undefined || subtype,
+    );
+    const all = inChannel.filter(({ ts }) => Number(ts) >= Number(form['oldest'] ?? 0)).toReversed();
     const from = Number(form['cursor'] ?? 0);
     const to = from + Number(form['limit'] ?? 100);
     const page = all.slice(from, to).map(shown);
