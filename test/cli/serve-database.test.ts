@@ -37,14 +37,14 @@ function setUp() {
       writeFileSync(path, `#!/bin/sh\n[ "$1" = --version ] && exec echo ${version}\nexec '${real}' "$@"\n`, {
         mode: 0o755,
       }),
-    createDatabase(change = '') {
+    createDatabase: (change = '') => {
       cpSync(template, database);
       const opened = new DatabaseSync(database, { enableDoubleQuotedStringLiterals: true });
       opened.exec(change);
       opened.close();
     },
     /** Returns the version of the program that `serve` would run. */
-    async start(obtain: Parameters<typeof programForDatabase>[1] = async () => onPath) {
+    start: async (obtain: Parameters<typeof programForDatabase>[1] = async () => onPath) => {
       const program = await programForDatabase(folder, obtain, (line) => log.push(line));
       return execFileSync(program, ['--version'], { encoding: 'utf8' }).trim();
     },

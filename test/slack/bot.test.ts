@@ -106,11 +106,11 @@ test('a question and a failure also reach the channel, once, and mention the gro
   await run.handle.terminate('no more');
   const thread = lab.slack.threadOf(await lab.message(run.workflowId, hasEnded));
   assert.deepEqual(
-    thread.map(({ subtype, text: line }) => [subtype, /^.*?:\w+:/.exec(line)?.[0]]).toSorted(),
+    thread.map(({ subtype = 'reply', text: line }) => `${subtype} ${/^.*?:\w+:/.exec(line)?.[0]}`).toSorted(),
     [
-      [undefined, ':x:'],
-      ['thread_broadcast', `<!subteam^${GROUP}> :question:`],
-      ['thread_broadcast', `<!subteam^${GROUP}> :x:`],
+      'reply :x:',
+      `thread_broadcast <!subteam^${GROUP}> :question:`,
+      `thread_broadcast <!subteam^${GROUP}> :x:`,
     ],
   );
 });
