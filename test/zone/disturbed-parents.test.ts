@@ -73,7 +73,7 @@ suite('operations with child operations, disturbed', { timeout: 3_600_000 }, () 
       'director-0',
       'worker-0',
     ]);
-    await good('zone', 'drift', zone.name);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
     await assertCanaries(zone, canaries);
     await assertServiceAnswers(zone);
   }
