@@ -1,50 +1,92 @@
-/** What must be true whenever a zone has settled. It uses only the CLI, kubectl and HTTP. */
+/** Compares a settled zone with the model, as EC2, Kubernetes and HTTP clients see it, and then as the CLI reports it. */
 import assert from 'node:assert/strict';
+import { eventually } from '../../waiting.ts';
 import { inventory, OUTLIVES_ZONE, until } from '../cli.ts';
-import { kubectl, mustRun, read, ZONE, runAs } from './commands.ts';
+import { mustRun, objects, podsOf, read, runAs, running, ZONE } from './commands.ts';
 import { HEALTH_URL } from './control-plane.ts';
+import { SERVICES } from './model.ts';
 
-const namesOf = (objects) => objects.map(({ metadata }) => metadata.name).toSorted();
+export const versionOf = (pod) => pod.spec.containers[0].env.find(({ name }) => name === 'VERSION').value;
 
-async function assertServiceRuns(service, borders, pods) {
-  const { spec } = await read(`service show ${ZONE} ${service} --json`);
-  const own = pods.filter(({ metadata }) => metadata.name.startsWith(`${service}-`));
-  assert.deepEqual(
-    own.map((pod) => [pod.spec.containers[0].image, pod.status.phase]),
-    Array.from({ length: spec.num_instances }, () => [spec.containers[0].image, 'Running']),
-  );
-  for (const { publicIp } of borders)
-    for (const _ of [...own, ...own]) {
+export const isServing = ({ metadata, status }) =>
+  !metadata.deletionTimestamp &&
+  status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True');
+
+export const secretValues = async () =>
+  (await objects('secrets', '-n', 'shop')).map(({ data }) => atob(data.value));
+
+/** Every border answers with the committed version, and with no other. */
+export async function assertAnswers(model, service) {
+  const { version, count } = model.committed(service);
+  const borders = await running('border');
+  assert.notEqual(borders.length, 0, 'no border is running');
+  for (const [name, { publicIp }] of borders)
+    for (let sent = 0; sent < 2 * count; sent++) {
       const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(5_000) };
       const response = await fetch(`http://${publicIp}/${service}/`, options);
-      assert.equal((await response.text()).trim(), spec.containers[0].environment.VERSION);
+      const answer = response.ok ? (await response.text()).trim() : `status ${response.status}`;
+      assert.equal(answer, version, `${name} answers ${answer}, expected ${version}`);
     }
 }
 
-async function assertReportedRuns(day) {
-  const { machines } = await read(`node list ${ZONE} --json`);
-  const { director, border, worker } = Object.groupBy(machines, ({ role }) => role);
-  assert.deepEqual([director.length, border.length], [3, 2]);
-  assert.ok(worker.length >= 3, `only ${worker.length} worker nodes are left`);
-  const gone = [...day.reclaimed, ...day.outdated];
+export async function assertServiceRuns(model, service) {
+  const { version, count } = model.committed(service);
   assert.deepEqual(
-    worker.filter(({ instanceId }) => gone.includes(instanceId)),
-    [],
+    (await podsOf(service)).map((pod) => `${versionOf(pod)} ${isServing(pod) ? 'serves' : 'does not serve'}`),
+    Array.from({ length: count }, () => `${version} serves`),
   );
-  const { items } = await read(kubectl('get nodes,pods,secrets -A -o json'));
-  const { Node, Pod, Secret } = Object.groupBy(items, ({ kind }) => kind);
-  assert.deepEqual(new Set(namesOf(Node)), new Set(worker.map(({ node }) => node)));
-  assert.deepEqual(namesOf(Node.filter(({ spec }) => spec.unschedulable || spec.taints)), []);
-  for (const service of ['web', 'api']) await assertServiceRuns(service, border, Pod);
-  const written = Secret.filter(({ metadata }) => metadata.namespace === 'shop');
-  assert.deepEqual(new Set(written.map(({ data }) => atob(data.value))), new Set(day.acknowledged));
-  return true;
+  await assertAnswers(model, service);
 }
 
-export async function checkZone(day) {
+async function assertMachinesRun(model) {
+  const [directors, borders, workers] = await Promise.all(['director', 'border', 'worker'].map(running));
+  assert.deepEqual([directors.length, borders.length], [model.directors, model.borders]);
+  const { min, max } = model.workers;
+  assert.ok(
+    workers.length >= min && workers.length <= max,
+    `${workers.length} worker nodes run, expected ${min} to ${max}`,
+  );
+  const ids = workers.map(([, { id }]) => id);
+  const gone = [...model.lost, ...model.outdated];
+  assert.deepEqual(
+    ids.filter((id) => gone.includes(id)),
+    [],
+  );
+  const nodes = await objects('nodes');
+  assert.deepEqual(new Set(nodes.map(({ metadata }) => metadata.name.split('.')[0])), new Set(ids));
+  assert.deepEqual(
+    nodes.filter(({ spec }) => spec.unschedulable || spec.taints).map(({ spec }) => spec),
+    [],
+  );
+}
+
+async function assertReports(model) {
+  const { machines } = await read(`node list ${ZONE} --json`);
+  assert.deepEqual(
+    new Set(machines.map(({ instanceId }) => instanceId)),
+    new Set((await running('')).map(([, { id }]) => id)),
+  );
+  for (const service of SERVICES) {
+    const { version, count } = model.committed(service);
+    const { spec } = await read(`service show ${ZONE} ${service} --json`);
+    assert.deepEqual([/"(\w+-v\d+)"/.exec(JSON.stringify(spec))?.[1], spec.num_instances], [version, count]);
+  }
+}
+
+export async function checkZone({ model, clients }) {
+  const matchesModel = async () => {
+    await assertMachinesRun(model);
+    for (const service of SERVICES) await assertServiceRuns(model, service);
+    assert.deepEqual(new Set(await secretValues()), new Set(model.secrets));
+  };
   // Kubernetes may still be moving the pods of a replaced node.
-  await until('what is reported to be what runs', 90, () => assertReportedRuns(day), 5_000);
-  await mustRun(`zone drift ${ZONE}`);
+  await eventually(matchesModel, 90, 3_000);
+  const { length } = await running('worker');
+  model.workers = { min: length, max: length };
+  await clients.mustGetCommitted(model);
+  // A drift check that a user starts exits with 0 whatever it finds.
+  const [drift] = await Promise.all([mustRun(`zone drift ${ZONE} --json`), assertReports(model)]);
+  assert.deepEqual(JSON.parse(drift).result.differences, []);
   assert.equal((await fetch(HEALTH_URL)).status, 200);
 }
 
@@ -69,11 +111,12 @@ export async function checkBackupsContinue() {
   await until('a new scheduled backup in the replica', 300, isCopied, 5_000);
 }
 
+/** The replica, spent approvals and the sealed manifests of services outlive a zone. */
 export async function checkNothingIsLeft(before) {
   const isLeft = (one) =>
     !before.includes(one) &&
     !OUTLIVES_ZONE.test(one) &&
-    !/^s3-prefix \S+(-replica\/|\/approvals\/spent)/.test(one);
+    !/^s3-prefix \S+(-replica\/|\/approvals\/spent|\/secrets\/manifests )/.test(one);
   assert.deepEqual((await inventory()).filter(isLeft), []);
   assert.deepEqual((await read('schedule list --json')).schedules, []);
   await until(

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { sandboxHome } from '../../../sandbox/state.ts';
 import { zonewright } from '../../cli/cli.ts';
+import { kubectl as kubectlOn, machinesOf } from '../machines.ts';
 
 export const ZONE = 'zone06';
 export const FOLDER = join(sandboxHome(), 'game-day');
@@ -44,3 +45,22 @@ export async function read(command) {
 }
 
 export const kubectl = (args) => `zone tunnel ${ZONE} -- kubectl ${args}`;
+
+/** The running machines of a role according to EC2, as `[name, machine]` in the order of their names. */
+export const running = async (role) =>
+  [...(await machinesOf(ZONE))]
+    .filter(([name]) => name.startsWith(role))
+    .toSorted(([a], [b]) => a.localeCompare(b));
+
+/** Needs no control plane. */
+export async function kubectlOnBorder(...args) {
+  const [[, border] = assert.fail('no border is running')] = await running('border');
+  return kubectlOn(border, '--request-timeout=20s', ...args);
+}
+
+export const objects = async (...args) =>
+  JSON.parse(await kubectlOnBorder('get', ...args, '-o', 'json')).items;
+
+export const podsOf = (service) => objects('pods', '-l', `zonewright.dev/service=${service}`);
+
+export const isOn = (pod, { id }) => pod.spec.nodeName?.startsWith(id) === true;

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { withAws } from '../../../connections/aws.ts';
 import { loadContext } from '../../../connections/contexts.ts';
+import { connectTemporal } from '../../../connections/temporal.ts';
 import { stopSandboxWhileHoldingLock } from '../../../sandbox/down.ts';
 import { buildSandboxContext } from '../../../sandbox/prepare.ts';
 import { SANDBOX_SERVERS } from '../../../sandbox/services.ts';
@@ -21,6 +22,7 @@ import { envOf, FOLDER, mustRun, record } from './commands.ts';
 const { health, metrics, worker } = await freeAddresses(['health', 'metrics', 'worker']);
 export const HEALTH_URL = `http://${health}/healthz`;
 let server;
+let opened;
 
 const signInAsBob = () =>
   withAws(loadContext('sandbox'), async (clients) => {
@@ -87,7 +89,16 @@ export async function killServe() {
   if (server?.kill('SIGKILL')) await once(server, 'exit');
 }
 
+/** Alice's connection to Temporal. A command takes seconds to start, and so would miss an operation's short steps. */
+export async function session() {
+  if (opened) return opened;
+  process.env.ZONEWRIGHT_HOME = FOLDER;
+  const context = loadContext('alice');
+  return (opened = { context, client: await connectTemporal(context) });
+}
+
 export async function tearDown() {
+  await opened?.client.connection.close();
   await killServe();
   await stopSandboxWhileHoldingLock(sandboxHome());
 }
