@@ -138,7 +138,6 @@ export const GATE_FILES = {
     'test/zone/kubernetes-upgrade.test.ts': 9.9,
     'test/zone/five-directors.test.ts': 2.4,
     'test/zone/lost-directors.test.ts': 6.5,
-    'test/zone/self-restore.test.ts': 2.1,
     'test/zone/changes.test.ts': 4.3,
     'test/zone/production.test.ts': 8.6,
     'test/zone/resiliency.test.ts': 8.9,
