@@ -6,6 +6,7 @@ import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
+import { isRouteInFirstTable } from '../../domain/zone/steps/outside-steps.ts';
 
 type Aws = Pick<AwsClients, 'ec2' | 'sts'>;
 type Place = Pick<ZonewrightContext, 'aws'>;
@@ -19,22 +20,23 @@ export interface QuotaNeeds {
   readonly spotTypes?: readonly string[];
   /** True if all of those may be launched on demand instead. */
   readonly fallsBack?: boolean;
-  /** Existing and additional worker nodes of the zone. Each needs a route in every route table. */
-  readonly workers?: { readonly there: number; readonly more: number };
+  /** Existing and additional routes in a route table: one for each worker node and each entry of `network.routes`. */
+  readonly routes?: { readonly there: number; readonly more: number };
 }
 
 /** The quota that even the smallest zone needs, for checks that have no plan with exact numbers. */
 export const MINIMUM_QUOTA_NEEDS: QuotaNeeds = { vpcs: 1, addresses: 1, instanceTypes: [] };
 
-const workersIn = (parts: readonly Pick<PlannedStep, 'kind'>[]): number =>
-  parts.filter(({ kind }) => kind === 'node-admission').length;
+type Resource = Pick<PlannedStep, 'kind' | 'step'>;
+
+const routesIn = (resources: readonly Resource[]): number =>
+  resources.filter(
+    ({ kind, step }) => kind === 'node-admission' || (kind === 'route' && isRouteInFirstTable(step)),
+  ).length;
 
 /** Computes how much of each quota the planned steps need. @param made the resources that the zone already has */
-export const quotaNeedsOf = (
-  steps: readonly PlannedStep[],
-  made: readonly Pick<PlannedStep, 'kind'>[] = [],
-): QuotaNeeds => ({
-  workers: { there: workersIn(made), more: workersIn(steps) },
+export const quotaNeedsOf = (steps: readonly PlannedStep[], made: readonly Resource[] = []): QuotaNeeds => ({
+  routes: { there: routesIn(made), more: routesIn(steps) },
   vpcs: steps.filter(({ kind }) => kind === 'vpc').length,
   addresses: steps.filter(({ kind }) => kind === 'elastic-ip').length,
   instanceTypes: instanceTypesIn(steps, false),
@@ -48,7 +50,7 @@ const instanceTypesIn = (steps: readonly PlannedStep[], isSpot: boolean): string
     .filter(({ spot }) => (spot !== undefined) === isSpot)
     .map(({ instanceType }) => instanceType);
 
-/** Number of routes in each route table besides those of worker nodes: the default route and the S3 endpoint. */
+/** Number of routes in each route table that every zone has: the default route and the S3 endpoint. */
 const OTHER_ROUTES = 2;
 
 /** The standard instance families, which share one vCPU quota. Other families have their own quotas. */
@@ -116,7 +118,7 @@ async function readQuotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise
     addresses: { used: ownAddresses.length, needed: needs.addresses },
     vCpus,
     spotVCpus,
-    routes: { used: OTHER_ROUTES + (needs.workers?.there ?? 0), needed: needs.workers?.more ?? 0 },
+    routes: { used: OTHER_ROUTES + (needs.routes?.there ?? 0), needed: needs.routes?.more ?? 0 },
   };
   const names = ['vpcs', 'addresses', 'vCpus', 'spotVCpus', 'routes'] as const;
   const uses = names

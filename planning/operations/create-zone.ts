@@ -68,10 +68,12 @@ export async function prepareCreateZoneFromSpec(
   file: string,
   predecessor?: ZoneManifest,
 ): Promise<OperationRequest<'CreateZone'>> {
-  const { spec, notes } = predecessor
+  const { spec, notes, inherited } = predecessor
     ? inheritOutsideAccess(read.spec, predecessor, sources.context.store.bucket)
-    : { spec: read.spec, notes: [] };
-  return createZoneRequest(sources, { ...(await prepareNewZone(sources, { ...read, spec }, file)), notes });
+    : { spec: read.spec, notes: [], inherited: [] };
+  const prepared = await prepareNewZone(sources, { ...read, spec }, file);
+  const facts = { ...prepared.facts, ...(inherited.length > 0 && { inherited }) };
+  return createZoneRequest(sources, { ...prepared, facts, notes });
 }
 
 /** Checks that the zone can be created, and gathers what its plan needs. @throws {InvalidInput} */

@@ -8,6 +8,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
 import { chooseAvailabilityZones } from '../account/offers.ts';
 import { readPrices } from '../account/prices.ts';
+import type { OutsideAccessUpdate } from '../../domain/zone/operations/outside-access.ts';
 import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../account/quotas.ts';
 import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
@@ -75,16 +76,24 @@ export async function assertImageAndInstanceTypesAvailable(
   await chooseAvailabilityZones(aws, `zone "${zone}"`, image.architecture, machines);
 }
 
-/** Returns the quota usage for new machines. @throws {InvalidInput} if they would exceed the account's quotas */
+/**
+ * Returns the quota usage for new machines.
+ *
+ * @param outside the changes to `network.routes` that are made first
+ * @throws {InvalidInput} if they would exceed the account's quotas
+ */
 export async function assertQuotaForJoins(
   aws: AwsClients,
   { context }: RequestDependencies,
   { zone, made }: ZoneManifest,
   plans: readonly JoinPlan[],
+  outside?: OutsideAccessUpdate,
 ): Promise<QuotaUsage[]> {
-  if (plans.length === 0) return [];
-  const steps = plans.flatMap((plan) => plan.steps);
-  return assertWithinQuotas(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, made));
+  const steps = [...(outside?.create ?? []), ...plans.flatMap((plan) => plan.steps)];
+  if (steps.length === 0) return [];
+  const deleted = [...(outside?.unfinished ?? []), ...(outside?.remove ?? [])];
+  const staying = made.filter((entry) => !deleted.includes(entry));
+  return assertWithinQuotas(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, staying));
 }
 
 function plansOf(manifest: ZoneManifest, request: JoinRequest, count: number): JoinPlan[] {

@@ -7,6 +7,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
+import { keepInheritedAccess } from '../../domain/zone/operations/outside-access.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { requireDocument, durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
@@ -62,8 +63,9 @@ export async function prepare(
   const { context, tool: resolveTool, progress: onProgress } = sources;
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);
+  const kept = keepInheritedAccess(read.spec, manifest);
   const given = withKubernetesDefaults(
-    prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress),
+    prepareZoneSpecForUpdate(kept.spec, manifest.spec, file, onProgress),
     manifest.spec.kubernetes,
   );
   assertVersionCanChange(manifest, given, file);
@@ -120,7 +122,7 @@ export async function prepare(
     const consequences = {
       costs: costsBeforeAndAfterUpdate(update, manifest, prices),
       quotas: await assertQuotaForUpdate(update, file, (added) =>
-        assertQuotaForJoins(aws, sources, manifest, added),
+        assertQuotaForJoins(aws, sources, manifest, added, update.outside),
       ),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
       removedApis: await findRemovedApiUses(sources, aws, manifest, update),
@@ -138,7 +140,7 @@ export async function prepare(
       requestOf(manifest, { ...wanted, imageId: id }, plan, context.store.bucket, consequences, {
         ...settings,
         provide,
-        notes: [...settings.notes, ...warnings.map((text) => `note: ${text}`)],
+        notes: [...settings.notes, ...[...kept.notes, ...warnings].map((text) => `note: ${text}`)],
       });
     const initial = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return initial;

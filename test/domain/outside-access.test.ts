@@ -94,7 +94,11 @@ test('a successor inherits what its file leaves out', () => {
   assert.deepEqual(spec, connected.spec);
   assert.match(notes.join(), /"network.egress" is inherited from zone03.*need no change/);
   const closed = zoneSpec({ network: { egress: [], routes: [] }, awsRoles: false });
-  assert.deepEqual(inheritOutsideAccess(closed, connected, bucket), { spec: closed, notes: [] });
+  assert.deepEqual(inheritOutsideAccess(closed, connected, bucket), {
+    spec: closed,
+    notes: [],
+    inherited: [],
+  });
 });
 
 test('a recovery in another region gets no routes, and is told about trust policies', () => {

@@ -21,6 +21,8 @@ export const zoneFactsSchema = z.strictObject({
   drill: z.strictObject({ of: z.string().min(1), operation: z.string().min(1).optional() }).optional(),
   /** The host outside EC2 that is the zone's first director. Deleted from the manifest when that host is removed. */
   genesis: genesisHostSchema.optional(),
+  /** The keys that an upgrade or a recovery took from the earlier zone, because the zone file left them out. */
+  inherited: z.array(z.string()).optional(),
   /** How the border connects to Temporal. */
   temporal: z.strictObject({
     address: z.string().regex(/^[^\s:/]+:\d{1,5}$/, 'host and port, e.g. "temporal.example.com:7233"'),

@@ -110,6 +110,31 @@ export const outsideAccessLines = (
 const trafficText = (rule: EgressRule): string =>
   protocolOf(rule) === 'all' ? 'everything' : `${protocolOf(rule)} ${rule.port ?? 'on all ports'}`;
 
+/** Fills in those of `allowed` that `given` leaves out and `old` has. Returns the keys that it has filled in. */
+function withOmittedKeys(given: ZoneSpec, old: ZoneSpec, allowed: readonly string[], zone: string) {
+  const network = (['egress', 'routes'] as const).filter(
+    (key) => allowed.includes(`network.${key}`) && old.network[key] && !given.network[key],
+  );
+  const roles =
+    allowed.includes('awsRoles') && old.awsRoles && given.awsRoles === undefined ? { awsRoles: true } : {};
+  const keys = [...network.map((key) => `network.${key}`), ...Object.keys(roles)];
+  if (keys.length === 0) return { spec: given, keys };
+  const merged = {
+    ...given,
+    ...roles,
+    network: { ...given.network, ...Object.fromEntries(network.map((key) => [key, old.network[key]])) },
+  };
+  return { spec: parse(zoneSpecSchema, merged, `the zone file with ${keys.join(', ')} of ${zone}`), keys };
+}
+
+const howToDrop = (key: string): string =>
+  `to drop it, set it to ${key === 'awsRoles' ? 'false' : '[]'} in the zone file`;
+
+interface SpecWithNotes {
+  readonly spec: ZoneSpec;
+  readonly notes: readonly string[];
+}
+
 /**
  * Fills in the keys that the file of an upgraded or recovered zone leaves out, because its workloads need what they had.
  *
@@ -120,29 +145,35 @@ export function inheritOutsideAccess(
   given: ZoneSpec,
   { zone, spec: old, facts }: Pick<ZoneManifest, 'zone' | 'spec' | 'facts'>,
   bucket: string,
-): { readonly spec: ZoneSpec; readonly notes: readonly string[] } {
+): SpecWithNotes & { readonly inherited: string[] } {
   const lacksRoutes = old.network.routes !== undefined && given.network.routes === undefined;
   const isSameRegion = given.region === old.region;
-  const network = {
-    ...(old.network.egress && !given.network.egress && { egress: old.network.egress }),
-    ...(lacksRoutes && isSameRegion && { routes: old.network.routes }),
-  };
-  const roles = old.awsRoles && given.awsRoles === undefined ? { awsRoles: true } : {};
-  const keys = [...Object.keys(network).map((key) => `network.${key}`), ...Object.keys(roles)];
-  const merged = { ...given, ...roles, network: { ...given.network, ...network } };
-  const spec =
-    keys.length === 0
-      ? given
-      : parse(zoneSpecSchema, merged, `the zone file with ${keys.join(', ')} of ${zone}`);
+  const allowed = ['network.egress', ...(isSameRegion ? ['network.routes'] : []), 'awsRoles'];
+  const { spec, keys } = withOmittedKeys(given, old, allowed, zone);
   const notes = [
-    ...keys.map(
-      (key) => `"${key}" is inherited from ${zone}; add it to the zone file, or the next update removes it`,
-    ),
+    ...keys.map((key) => `"${key}" is inherited from ${zone}, and updates keep it; ${howToDrop(key)}`),
     ...(lacksRoutes && !isSameRegion
       ? [`"network.routes" of ${zone} is not inherited, because its targets are in ${old.region}`]
       : []),
     ...(old.awsRoles && spec.awsRoles ? [trustNote(zone, isSameRegion && facts?.bucket === bucket)] : []),
   ];
+  return { spec, notes, inherited: keys };
+}
+
+/**
+ * Keeps the keys that a zone has inherited while its file leaves them out. Any other key was written in the zone file,
+ * so a file without it asks for its removal.
+ */
+export function keepInheritedAccess(
+  given: ZoneSpec,
+  { zone, spec: old, facts }: ZoneManifest,
+): SpecWithNotes {
+  const { spec, keys } = withOmittedKeys(given, old, facts?.inherited ?? [], zone);
+  const isEmpty = (key: string) =>
+    key !== 'awsRoles' && old.network[key === 'network.egress' ? 'egress' : 'routes']?.length === 0;
+  const notes = keys
+    .filter((key) => !isEmpty(key))
+    .map((key) => `"${key}" is kept, because ${zone} inherited it from an earlier zone; ${howToDrop(key)}`);
   return { spec, notes };
 }
 

@@ -20,6 +20,10 @@ export const connectionStep = (target: string): string => STEP_ID_START + target
 export const isOutsideStep = (step: string): boolean =>
   step.startsWith(STEP_ID_START) || step === ISSUER_KEYS_STEP || isPoolSecurityGroupStep(step);
 
+/** True for one step of each entry of `network.routes`. Every private route table gets the same routes as the first. */
+export const isRouteInFirstTable = (step: string): boolean =>
+  step.startsWith(STEP_ID_START) && step.includes(`-route-${AZ_LETTERS[0]}-`);
+
 export function outsideSteps(layout: ZoneLayout): PlannedStep[] {
   const steps = (layout.spec.network.routes ?? []).flatMap((route) => [
     ...attachmentSteps(layout, route),
