@@ -19,6 +19,7 @@ import {
   createCompatibilityChecks,
   createPlannerDependencies,
 } from './operation/plan-mutations.ts';
+import { windowMutations } from './operation/window-mutations.ts';
 import { adoptionMutations } from './zone/adoption-mutations.ts';
 import { scheduleMutations } from './zone/schedule-mutations.ts';
 import { servicesRecordMutations } from './service/record-mutations.ts';
@@ -244,6 +245,7 @@ const createMutations = (
     createCompatibilityChecks(clients, settings.bucket),
     settings.recheck,
   ),
+  ...windowMutations(clients, settings),
   ...servicesRecordMutations(clients),
   ...storeMutations(clients, settings),
   ...tagMutations(clients, handlers),

@@ -40,6 +40,7 @@ import { planUpgrade } from './upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/operations/waves.ts';
 import { planRotation } from './rotate-keys.ts';
 import { planEtcdMaintenance } from './zone/operations/maintain-etcd.ts';
+import type { StoredUpdatePlan } from './zone/operations/replan-update.ts';
 import { waveSections } from './zone/operations/replacement-waves.ts';
 import { planReplacementJoins, type JoinsPlan } from './zone/operations/spot-nodes.ts';
 
@@ -143,7 +144,7 @@ export const planners = {
   UpdateZone: async (
     { zone, ...request }: InputOf<'UpdateZone'>,
     { userData, sources }: PlannerDependencies,
-  ) => {
+  ): Promise<StoredUpdatePlan> => {
     const manifest = await sources.manifest(zone);
     const plan = planForApproval(request, () => planUpdate(manifest, request, userData.node));
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));

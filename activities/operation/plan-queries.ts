@@ -10,7 +10,7 @@ export interface PlanPageRef {
   readonly page: number;
 }
 
-/** Remembers the section that was read last, because a stored plan never changes and can have megabytes. */
+/** Remembers the section that was read last, because a plan can have megabytes. A section never changes once it is read. */
 function sectionReader(store: PlanStore) {
   let last = { key: '', json: '' };
   return async ({ operation, part }: PlanPageRef): Promise<string> => {

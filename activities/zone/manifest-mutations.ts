@@ -20,6 +20,7 @@ import {
   withUpgradedKubernetes,
   type NewKubernetesVersion,
 } from '../../domain/zone/state/kubernetes-versions.ts';
+import type { UncheckedWave } from '../../domain/zone/state/unchecked-wave.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import {
@@ -142,6 +143,13 @@ export const manifestMutations = (
       'write the manifest',
       ({ secretsEncryption, ...input }: ManifestChange & Pick<ZoneManifest, 'secretsEncryption'>) =>
         change(input, (manifest) => ({ ...manifest, secretsEncryption, updatedAt: input.at })),
+    ),
+
+    /** Records the wave that an update begins or, without `wave`, that its workloads have been checked. */
+    'manifest.wave': asActivity(
+      'write the manifest',
+      (input: ManifestChange & { readonly wave?: UncheckedWave }) =>
+        change(input, (manifest) => ({ ...manifest, uncheckedWave: input.wave, updatedAt: input.at })),
     ),
 
     /** Records the progress of a key rotation. */

@@ -207,6 +207,9 @@ function windowLines({ window }: UpdateRequest): string[] {
   return [`changes start only in the maintenance window (${window}), which ${when}`];
 }
 
+const UNCHECKED_WAVE_NOTE =
+  'note: an earlier update stopped during a wave; if a workload has not recovered from it, this update asks before it replaces a worker node';
+
 const NOT_ENCRYPTED_NOTE =
   'note: Secrets are not encrypted at rest; to encrypt them, set "kubernetes.encryptSecrets: true" in the zone file';
 
@@ -240,6 +243,7 @@ function requestOf(
       ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
       ...hostVolumesLines(manifest, wanted),
       ...(isDone ? [] : windowLines(wanted)),
+      ...(plan.uncheckedWave ? [UNCHECKED_WAVE_NOTE] : []),
       ...notes,
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
     ].join('\n'),

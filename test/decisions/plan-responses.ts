@@ -1,3 +1,4 @@
+import { ZonewrightError } from '../../domain/errors.ts';
 import { planners, type PlannerDependencies } from '../../domain/planners.ts';
 import { textPageAt, storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
 import {
@@ -7,6 +8,7 @@ import {
 } from '../../domain/store/plan.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { observeControlPlane } from '../../domain/zone/state/control-plane.ts';
+import { replanUpdate, type StoredUpdatePlan } from '../../domain/zone/operations/replan-update.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -46,7 +48,7 @@ function inputIn({ pages }: World, { operation, again }: PlanRequest, count: num
 }
 
 /** Runs the real planners on the state of the world. */
-export const planResponses: Pick<Responses, 'plan.make' | 'plan.page'> = {
+export const planResponses: Pick<Responses, 'plan.make' | 'plan.page' | 'update.replan'> = {
   'plan.make': async (request, world) => {
     const { type, input, part, operation, again } = request;
     // Like the real activity, this returns the stored plan to a run that has continued as new.
@@ -54,9 +56,21 @@ export const planResponses: Pick<Responses, 'plan.make' | 'plan.page'> = {
       return textPageAt(planJsonAtPath(world.plan, part), 0);
     const given = 'pages' in input ? inputIn(world, request, input.pages) : input;
     const plan = await planners[type](given as never, dependenciesOf(world));
+    const { text } = serializePlanSplittingUserData(plan, { bucket: 'store', operation });
+    if (world.plannedBy === operation && type === 'UpdateZone' && text !== world.plan)
+      throw new ZonewrightError(
+        'Declined',
+        'Cannot run the plan: the zone has changed since it was computed',
+      );
     world.plannedBy = operation;
-    world.plan = serializePlanSplittingUserData(plan, { bucket: 'store', operation }).text;
+    world.plan = text;
     return textPageAt(planJsonAtPath(world.plan, part), 0);
+  },
+  'update.replan': async ({ operation, input, done }, world) => {
+    const approved = JSON.parse(world.plan) as StoredUpdatePlan;
+    const plan = replanUpdate(approved, await planners.UpdateZone(input, dependenciesOf(world)), done);
+    world.plan = serializePlanSplittingUserData(plan, { bucket: 'store', operation }).text;
+    return approved.revisions?.length ?? 0;
   },
   'plan.page': ({ page, part }, world) => textPageAt(planJsonAtPath(world.plan, part), page),
 };

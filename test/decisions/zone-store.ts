@@ -77,6 +77,8 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     ),
   'manifest.encryption': ({ secretsEncryption, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
+  'manifest.wave': ({ wave, operation }, world) =>
+    change(world, operation, (manifest) => ({ ...manifest, uncheckedWave: wave })),
   'manifest.rotation': (input, world) =>
     change(world, input.operation, (manifest) => withRotationProgress(manifest, input)),
   'manifest.upgrade': (input, world) =>

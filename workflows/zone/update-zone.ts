@@ -7,14 +7,16 @@
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
  *    Worker nodes are replaced in waves (`node/replace-wave.ts`), after the outdated ones are tainted. Undo: untaint them.
- *    After each wave, the workloads that were healthy must be healthy again.
+ *    After each wave, the workloads that were healthy must be healthy again. Until then the manifest names the wave.
  * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `manifest/update-settings.ts`.
  *
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
+ * If a repair has replaced machines meanwhile, it plans its machine changes again: see `manifest/update-window.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
+import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
@@ -22,7 +24,7 @@ import { WORKER_NODE_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
-import { storePlanAndReturnSummary, readPlanItem, confirmPlan } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import {
   continueAsNewIfHistoryIsLong,
@@ -48,8 +50,9 @@ import {
   waitForWorkloads,
 } from '../node/protect-workloads.ts';
 import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
-import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
-import { createDeclinedFailure } from '../runtime/questions.ts';
+import { closedUntil } from '../runtime/maintenance-window.ts';
+import { checkEarlierWave, recordUncheckedWave } from '../manifest/unchecked-wave.ts';
+import { beginInWindow, resumeInWindow } from '../manifest/update-window.ts';
 import { hasSpotPool } from '../../domain/zone/operations/spot.ts';
 
 export interface UpdateZoneResult {
@@ -90,17 +93,17 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   runOperation(operations.UpdateZone, raw, update, cleanUp);
 
 async function update(operation: Operation, input: Input): Promise<UpdateZoneResult> {
-  const { outline, done, labelled, wave } = carriedBy(operation) ?? (await begin(operation, input));
-  if (outline.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, outline.kubernetes);
-  if (outline.changesOutside && labelled !== undefined && operation.carriedState === undefined)
-    await checkpoint(operation, { outline, done, labelled });
-  if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
+  const { outline: first, done, labelled, wave } = carriedBy(operation) ?? (await begin(operation, input));
+  if (first.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, first.kubernetes);
+  if (first.changesOutside && labelled !== undefined && operation.carriedState === undefined)
+    await checkpoint(operation, { outline: first, done, labelled });
+  if (labelled !== undefined) await changeInPlace(operation, input, first, labelled);
+  const outline = await changeMachines(operation, input, { outline: first, done, ...(wave && { wave }) });
   const { moves } = outline;
-  await changeMachines(operation, input, { outline, done, ...(wave && { wave }) });
-  if (outline.encryption !== undefined || outline.changesSettings)
+  if (outline.encryption !== undefined || outline.changesSettings) {
     await checkpoint(operation, { outline, done: moves.length });
-  if (input.window !== undefined && (outline.encryption !== undefined || outline.changesSettings))
-    await continueInWindow(operation, input, input.window, { outline, done: moves.length });
+    await continueInWindow(operation, input, { outline, done: moves.length });
+  }
   if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
   if (outline.changesSettings) await finishSettingsUpdate(operation, input);
   return {
@@ -110,27 +113,28 @@ async function update(operation: Operation, input: Input): Promise<UpdateZoneRes
   };
 }
 
+/** Returns the summary of the plan that has run. */
 async function changeMachines(
   operation: Operation,
   input: Input,
   { outline, done, wave }: Checkpoint,
-): Promise<void> {
-  const { moves } = outline;
+): Promise<ZoneUpdatePlanSummary> {
   let at = wave ? await replaceWorkerNodes(operation, input, { outline, done, wave }) : done;
-  while (at < moves.length) {
-    const added = addedAt(outline, at);
-    if (at > done || added > 1) {
-      collapseFinishedSteps(operation, `${at} of ${moves.length} machines match the zone file`);
+  while (at < outline.moves.length) {
+    const isBatch = addedAt(outline, at) > 1;
+    if (at > done || isBatch) {
+      collapseFinishedSteps(operation, `${at} of ${outline.moves.length} machines match the zone file`);
       await checkpoint(
         operation,
         { outline, done: at },
-        added > 1 ? MAX_HISTORY_EVENTS_BEFORE_JOIN : undefined,
+        isBatch ? MAX_HISTORY_EVENTS_BEFORE_JOIN : undefined,
       );
     }
-    if (input.window !== undefined)
-      await continueInWindow(operation, input, input.window, { outline, done: at });
+    if (input.window !== undefined) outline = await continueInWindow(operation, input, { outline, done: at });
+    if (at === outline.moves.length) break;
     if (isInWave(outline, at)) at = await replaceWorkerNodes(operation, input, { outline, done: at });
     else {
+      const added = addedAt(outline, at);
       await (added > 1
         ? addWorkerNodes(operation, input, outline, at, added)
         : runMove(operation, input, at));
@@ -139,6 +143,7 @@ async function changeMachines(
   }
   // Every tainted node is gone.
   taintedInThisRun = false;
+  return outline;
 }
 
 async function cleanUp(operation: Operation, input: Input, end: RollbackOutcome): Promise<void> {
@@ -157,7 +162,7 @@ async function replaceWorkerNodes(
   { outline, done, wave }: Checkpoint,
 ): Promise<number> {
   const { waves = [], moves, hash } = outline;
-  const baseline = wave?.baseline ?? (await readWorkloadBaseline(operation, input.zone));
+  const baseline = wave?.baseline ?? (await baselineOfWave(operation, input, { outline, done }));
   if (baseline && !isTainted(operation)) {
     taintedInThisRun = true;
     await taintOutdatedNodes(
@@ -169,6 +174,9 @@ async function replaceWorkerNodes(
   const index = waves.findIndex(({ from }) => from === done);
   // A border that cannot check workloads gets one node at a time.
   const size = baseline && waves[index] ? waves[index].to - done : 1;
+  const isRecorded = baseline !== undefined && patched(RECORDS_WAVES);
+  const joined = moves.slice(done, done + size).flatMap(({ join = [] }) => join);
+  if (isRecorded && !wave) await recordUncheckedWave(operation, input, { joined, baseline });
   if (baseline && size > 1)
     await replaceWave(operation, input, { index, size, hash }, wave, (progress, events) =>
       checkpoint(operation, { outline, done, wave: { ...progress, baseline } }, events),
@@ -177,13 +185,27 @@ async function replaceWorkerNodes(
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   if (baseline) await waitForWorkloads(operation, input, baseline);
+  if (isRecorded) await recordUncheckedWave(operation, input);
   return done + size;
 }
 
+/** Patch id. Older runs do not write their waves to the manifest. */
+const RECORDS_WAVES = 'update-records-waves';
+
+/** Notes which workloads are healthy. Before the first wave, those that stopped an earlier update must have recovered. */
+async function baselineOfWave(operation: Operation, input: Input, { outline, done }: Checkpoint) {
+  const baseline = await readWorkloadBaseline(operation, input.zone);
+  if (!baseline || !outline.checksEarlierWave || done !== outline.waves?.[0]?.from) return baseline;
+  await checkEarlierWave(operation, input);
+  return readWorkloadBaseline(operation, input.zone);
+}
+
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
-  const outline = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
-  await obtainPlanApproval(operation, outline.hash, `update ${outline.domain} to match its zone file`);
-  if (input.window !== undefined) await beginInWindow(operation, input, input.window);
+  const approved = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
+  await obtainPlanApproval(operation, approved.hash, `update ${approved.domain} to match its zone file`);
+  const revised =
+    input.window === undefined ? undefined : await beginInWindow(operation, input, input.window);
+  const outline = revised ?? approved;
   const backup = outline.backsUp ? await backUpEtcd(operation, input) : undefined;
   if (outline.changesOutside) await updateOutsideAccess(operation, input);
   if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
@@ -193,41 +215,25 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   return { outline: { ...outline, kubernetes }, done: outline.kubernetes.firstMoves, labelled: 0 };
 }
 
-async function beginInWindow(operation: Operation, input: Input, window: string): Promise<void> {
-  const opensMs = await closedUntil(operation, window);
-  if (opensMs === undefined) return;
-  await waitForWindow(operation, window, opensMs);
-  await confirmPlan(operation, 'UpdateZone', input);
-}
-
-/** If the window has closed, waits for the next one, and then fails unless the rest of the plan still holds. */
+/** If the window has closed, waits for the next one. Returns the plan's summary, which may have other machine changes. */
 async function continueInWindow(
   operation: Operation,
   input: Input,
-  window: string,
-  { outline: { moves }, done }: Checkpoint,
-): Promise<void> {
-  const opensMs = await closedUntil(operation, window);
-  if (opensMs === undefined) return;
-  operation.commit(`${done} of ${moves.length} machine changes are finished`);
+  { outline, done }: Checkpoint,
+): Promise<ZoneUpdatePlanSummary> {
+  const { window } = input;
+  const opensMs = window === undefined ? undefined : await closedUntil(operation, window);
+  if (window === undefined || opensMs === undefined) return outline;
+  operation.commit(`${done} of ${outline.moves.length} machine changes are finished`);
   // An abort could not remove the taints without the lock.
   if (isTainted(operation)) await taintOutdatedNodes(operation, input.zone, []);
   taintedInThisRun = false;
-  const read = () =>
-    operation.read['update.assumptions'](
-      { operation: operation.id, done },
-      'reading what the plan relies on',
-    );
-  const before = await read();
-  await waitForWindow(operation, window, opensMs);
-  const changed = Object.entries(await read()).flatMap(([what, hash]) => (before[what] === hash ? [] : what));
-  if (changed.length > 0)
-    throw createDeclinedFailure(
-      `Cannot continue the update: ${changed.join(' and ')} changed while it waited for its window; run "zonewright zone update" again to plan the rest`,
-    );
-  if (moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
+  const revised = await resumeInWindow(operation, input, { window, opensMs, done });
+  if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
     await backUpEtcd(operation, input);
   await createManifestEditor(operation, input).hold();
+  // Only the workflow knows the backup from before a Kubernetes upgrade.
+  return revised ? { ...revised, kubernetes: outline.kubernetes } : outline;
 }
 
 /** Takes and proves a backup, and returns its name. */

@@ -29,6 +29,7 @@ import {
   zoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
+import type { UncheckedWave } from '../state/unchecked-wave.ts';
 import { balancerPortUpdates } from '../steps/border-steps.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
@@ -283,6 +284,8 @@ export interface UpdatePlan {
   readonly moves: readonly PlannedMachineChange[];
   /** The entries of `moves` that replace worker nodes. */
   readonly waves: readonly ReplacementWave[];
+  /** The wave at which an earlier update stopped, if this update continues from it. */
+  readonly uncheckedWave?: UncheckedWave | undefined;
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
   /** The zone's `kubernetes.encryptSecrets` after the update, which the zone file may leave out. */
@@ -316,6 +319,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly adds?: { readonly from: number; readonly to: number };
   /** Absent in plans of earlier releases, which neither taint nodes nor check workloads. */
   readonly waves?: readonly ReplacementWave[];
+  /** True if the plan has `uncheckedWave`. */
+  readonly checksEarlierWave?: true | undefined;
   /** For each machine change, the names of the machine that joins and the machine that is removed. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
@@ -379,12 +384,14 @@ export function planUpdate(
   const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing, window });
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
+  const waves = planReplacementWaves(zone, spec, moves);
   return {
     zone,
     domain,
     ...inPlace,
     moves,
-    waves: planReplacementWaves(zone, spec, moves),
+    waves,
+    uncheckedWave: waves.length > 0 ? waveToCheck(manifest, moves) : undefined,
     watch,
     backups,
     encryptSecrets,
@@ -393,6 +400,12 @@ export function planUpdate(
     hash,
   };
 }
+
+/** An update that replaces the new nodes of the stopped one goes back or corrects it, and may be what repairs the workloads. */
+const waveToCheck = ({ uncheckedWave }: ZoneManifest, moves: readonly PlannedMachineChange[]) =>
+  moves.some(({ remove }) => remove && uncheckedWave?.joined.includes(remove.machine))
+    ? undefined
+    : uncheckedWave;
 
 /** Security groups and routes are planned from the manifest's `facts`. */
 function networkWithoutFactsIssues({ facts }: ZoneManifest, { network }: ZoneSpec): InputIssue[] {
@@ -424,6 +437,7 @@ export const summarizeUpdatePlan = ({
   settings,
   moves,
   waves,
+  uncheckedWave,
   watch,
   encryptSecrets,
   encryption,
@@ -443,6 +457,7 @@ export const summarizeUpdatePlan = ({
   labels: labels.length,
   changesSettings: settings && true,
   changesOutside: outside && true,
+  checksEarlierWave: uncheckedWave && true,
   // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is
   // replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),

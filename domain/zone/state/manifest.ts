@@ -16,6 +16,7 @@ import {
   kubernetesUpgradeSchema,
   type MachineKubernetesVersion,
 } from './kubernetes-versions.ts';
+import { uncheckedWaveSchema } from './unchecked-wave.ts';
 
 /**
  * One resource of a zone and its owner, with enough detail to describe and delete it without the plan. The entry is
@@ -82,6 +83,7 @@ export const zoneManifestSchema = z.object({
       controllerTags: z.literal(true).optional(),
     })
     .optional(),
+  uncheckedWave: uncheckedWaveSchema.optional(),
   /** The key rotation that is under way. */
   rotation: rotationSchema.optional(),
   /** When each stored key was last rotated. A restore updates what an older backup holds of these keys. */

@@ -1,0 +1,45 @@
+import { Context } from '@temporalio/activity';
+import pMap from 'p-map';
+import type { InputOf } from '../../domain/operations.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { planners } from '../../domain/planners.ts';
+import { FORMAT_METADATA } from '../../domain/store/formats.ts';
+import { planKey, serializePlanSplittingUserData } from '../../domain/store/plan.ts';
+import { replanUpdate } from '../../domain/zone/operations/replan-update.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { putObject } from '../cloud/store/objects.ts';
+import { planStore, readPlan } from '../cloud/store/plans.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+import { createCompatibilityChecks, createPlannerDependencies } from './plan-mutations.ts';
+
+export interface ReplanRequest {
+  readonly operation: string;
+  readonly input: InputOf<'UpdateZone'>;
+  /** The number of finished machine changes. Absent if the update has changed nothing yet. */
+  readonly done?: number | undefined;
+}
+
+export const windowMutations = (
+  clients: Pick<WorkerAwsClients, 's3' | 'route53' | 'ec2'>,
+  { bucket, recheck }: Pick<ActivitySettings, 'bucket' | 'recheck'>,
+) => ({
+  /** Replaces the unfinished machine changes in an update's stored plan. Returns an index in the plan's `revisions`. */
+  'update.replan': asActivity('plan the update again', async ({ operation, input, done }: ReplanRequest) => {
+    const signal = Context.current().cancellationSignal;
+    const [store, checks] = [planStore(clients.s3, bucket), createCompatibilityChecks(clients, bucket)];
+    const approved = await readPlan<'UpdateZone'>(store, operation, signal);
+    await checks.beforePlanning('UpdateZone', input);
+    const fresh = await planners.UpdateZone(input, createPlannerDependencies(clients, bucket));
+    await checks.afterPlanning(input.zone, fresh);
+    await recheck?.('UpdateZone', input, fresh);
+    const plan = replanUpdate(approved, fresh, done);
+    const { text, texts } = serializePlanSplittingUserData(plan, { bucket, operation });
+    await pMap(texts, ([key, userData]) => store.write(key, userData, signal), BOUNDED_CONCURRENCY);
+    await putObject(clients.s3, { bucket, key: planKey(operation) }, text, undefined, {
+      signal,
+      metadata: FORMAT_METADATA,
+    });
+    return approved.revisions?.length ?? 0;
+  }),
+});

@@ -1,0 +1,94 @@
+/** Makes an update wait for its maintenance window, and decides afterwards whether its plan still holds. */
+import { patched } from '@temporalio/workflow';
+import type { InputOf } from '../../domain/operations.ts';
+import {
+  cannotContinueUpdate,
+  REPLANNED_ASSUMPTIONS,
+} from '../../domain/zone/operations/update-assumptions.ts';
+import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
+import { scheduleMutation } from '../runtime/activities.ts';
+import { failureType } from '../runtime/failure-types.ts';
+import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { confirmPlan, readPlanItem } from '../runtime/plan.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+
+type Input = InputOf<'UpdateZone'>;
+type Assumptions = Record<string, string>;
+
+/** Patch ids. Older runs stop if a machine was replaced while they waited. */
+const REPLANS_BEFORE_START = 'update-replans-before-start';
+const REPLANS_REST = 'update-replans-rest';
+
+/** Waits for the first window. Returns a new summary if the machine changes had to be planned again. */
+export async function beginInWindow(
+  operation: Operation,
+  input: Input,
+  window: string,
+): Promise<ZoneUpdatePlanSummary | undefined> {
+  const opensMs = await closedUntil(operation, window);
+  if (opensMs === undefined) return undefined;
+  const before = patched(REPLANS_BEFORE_START) ? await readAssumptions(operation, 0) : undefined;
+  await waitForWindow(operation, window, opensMs);
+  try {
+    await confirmPlan(operation, 'UpdateZone', input);
+    return undefined;
+  } catch (error) {
+    if (before === undefined || failureType(error) !== 'Declined') throw error;
+    refuseChanges((await changedSince(operation, before, 0)).filter(isFixed));
+    return replan(operation, input);
+  }
+}
+
+/**
+ * Waits for a later window. Returns a new summary if the rest of the machine changes had to be planned again.
+ *
+ * @param done the number of finished machine changes
+ */
+export async function resumeInWindow(
+  operation: Operation,
+  input: Input,
+  { window, opensMs, done }: { readonly window: string; readonly opensMs: number; readonly done: number },
+): Promise<ZoneUpdatePlanSummary | undefined> {
+  const before = await readAssumptions(operation, done);
+  await waitForWindow(operation, window, opensMs);
+  const changed = await changedSince(operation, before, done);
+  if (changed.length === 0) return undefined;
+  refuseChanges(patched(REPLANS_REST) ? changed.filter(isFixed) : changed);
+  return replan(operation, input, done);
+}
+
+const readAssumptions = (operation: Operation, done: number): Promise<Assumptions> =>
+  operation.read['update.assumptions']({ operation: operation.id, done }, 'reading what the plan relies on');
+
+async function changedSince(operation: Operation, before: Assumptions, done: number): Promise<string[]> {
+  const now = await readAssumptions(operation, done);
+  return Object.keys(before).filter((what) => before[what] !== now[what]);
+}
+
+const isFixed = (what: string): boolean => !REPLANNED_ASSUMPTIONS.includes(what);
+
+function refuseChanges(changed: readonly string[]): void {
+  if (changed.length > 0)
+    throw createDeclinedFailure(cannotContinueUpdate(`${changed.join(' and ')} changed`));
+}
+
+/** Like all planning, a failure ends the update without a question. */
+async function replan(operation: Operation, input: Input, done?: number): Promise<ZoneUpdatePlanSummary> {
+  const revision = await scheduleMutation['update.replan'](
+    { operation: operation.id, input, done },
+    operation,
+    {
+      ...SHORT_ACTIVITY_OPTIONS,
+      summary: 'planning the machine changes again',
+    },
+  );
+  const outline = await readPlanItem(operation, 'UpdateZone', 'revisions', revision);
+  const left = outline.moves.length - (done ?? 0);
+  operation.status.step('planned again', {
+    state: 'done',
+    summary: `machines were replaced while the update waited; machine changes left: ${left}`,
+  });
+  return outline;
+}
