@@ -22,10 +22,11 @@ import {
 import type { ReconcileLockInput, ReconcileLockResult } from '../../domain/lock/messages.ts';
 import { requestsToCheck } from '../../domain/lock/waiting-list.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readLockRecord, writeLockRecord } from '../cloud/store/locks.ts';
+import { readLockRecord, writeLockRecord, type StoredLock } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { staleOperationDetector, getNamespaceId } from './temporal-namespace.ts';
 import { getOperationLiveness, markOperationsLostIfWorkAbandoned } from './operation-liveness.ts';
+import { findRevived, listLatestTerminated, withTerminations } from './revived-operations.ts';
 import { withRevocations } from '../../domain/lock/urgency.ts';
 
 interface Settings {
@@ -65,6 +66,11 @@ export const lockManagerMutations = (
     }
     return withRevocations(lives, requests);
   };
+  const recordLatestTermination = async (stored: StoredLock): Promise<void> => {
+    const { holding } = stored;
+    const noted = await withTerminations(temporal, holding, await listLatestTerminated(temporal, holding));
+    if (noted !== holding) await writeLockRecord(s3, bucket, noted, stored, signalOf());
+  };
   return {
     /**
      * Updates the zone lock until it is stable: releases the leases of closed operations and grants leases to queued
@@ -97,11 +103,16 @@ export const lockManagerMutations = (
             over.length === 0
               ? found
               : await markOperationsLostIfWorkAbandoned(temporal, over, found, quietMs);
-          const updated = nextLockState(holding, present, { lives, quiet, at: new Date().toISOString() });
+          const lost = [...holders, ...present].filter(({ operation }) => found.get(operation) === 'lost');
+          const noted = await withTerminations(temporal, holding, lost);
+          const updated = nextLockState(noted, present, { lives, quiet, at: new Date().toISOString() });
           if (updated === holding) {
             const unchecked = present.filter(({ operation }) => !lives.has(operation));
             const decided = requests.filter((request) => !unchecked.includes(request));
-            return settledOf(holding, decided, lives, quietMs);
+            const settled = settledOf(holding, decided, lives, quietMs);
+            const granted = decided.filter(({ operation }) => settled.admitted.includes(operation));
+            const revived = await findRevived(temporal, holding, granted);
+            return revived.length > 0 ? { ...settled, revived } : settled;
           }
           const { namespace: _, ...withoutNamespace } = updated;
           const kept = {
@@ -116,9 +127,11 @@ export const lockManagerMutations = (
 
     /** Waits until an operation that holds the zone lock, or a shared lock, is no longer running. */
     'keeper.watch': asActivity('watch the lock holders', async ({ zone }: { readonly zone: string }) => {
-      const { holding } = await readLockRecord(s3, bucket, zone, signalOf());
+      const stored = await readLockRecord(s3, bucket, zone, signalOf());
+      const { holding } = stored;
       const open = { ...holding, holders: holding.holders.filter((one) => !isServiceLockRevoked(one)) };
       const isOurs = !isForeign(holding, await getNamespaceId(temporal));
+      if (isOurs) await recordLatestTermination(stored);
       const lives = isOurs ? await currentLiveness(holding) : new Map<string, OperationLiveness>();
       const hasChanged =
         isOurs && open.holders.length > 0 && nextLockState(open, [], { lives, at: '' }) !== open;

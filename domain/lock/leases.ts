@@ -67,6 +67,10 @@ export const lockStateSchema = leaseSchema.extend({
   adopted: z.string().optional(),
   /** The id of the Temporal namespace whose lock manager owns the zone. Earlier releases did not write it. */
   namespace: z.string().optional(),
+  /** The zone's workflow run that was terminated last. Temporal forgets this if it is restored from an earlier backup. */
+  terminated: z.object({ workflowId: z.string(), runId: z.string(), at: z.string() }).optional(),
+  /** Set once Temporal has forgotten a termination. An operation that started before this time may have been revived. */
+  revivedBefore: z.string().optional(),
   /** Counts each grant and each end of a service lock under this lease. */
   turns: z.number().int().min(0).default(0),
   /** The operation that got the lease, followed by those that share it. They stay listed until the zone is free. */

@@ -40,7 +40,12 @@ export interface LockBlocker extends LeaseOwner {
 
 /** The lock manager's reply to a lock request. */
 export type LockReply =
-  | { readonly operation: string; readonly kind: 'granted'; readonly fence: Fence }
+  | {
+      readonly operation: string;
+      readonly kind: 'granted';
+      readonly fence: Fence;
+      readonly mayBeRevived?: true;
+    }
   | { readonly operation: string; readonly kind: 'refused'; readonly by: LockBlocker }
   | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker }
   /** To a holder, from the urgent operation whose workflow id is `to`. */
@@ -77,6 +82,8 @@ export interface ReconcileLockResult {
   readonly holders: number;
   /** The operations whose lock requests have been granted. */
   readonly admitted: readonly string[];
+  /** Those of `admitted` that a restore of Temporal's database may have revived. Absent if there are none. */
+  readonly revived?: readonly string[];
   /** The operations that requested the lock but whose workflows have since closed. */
   readonly gone: readonly string[];
   /** How long to wait for the previous holder's in-flight API requests before granting the lock, in milliseconds. */

@@ -16,6 +16,7 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   'lost-volumes': { choices: ['delete', 'abort'], default: 'abort' },
   drain: { choices: ['wait', 'skip-budgets', 'terminate', 'abort'], default: 'abort' },
   'refused-objects': { choices: ['retry', 'continue', 'stop'], default: 'stop' },
+  revived: { choices: ['continue', 'abort'], default: 'abort' },
   released: { choices: ['wait', 'leave'], default: 'leave' },
   destroy: { choices: ['approve', 'keep', 'roll-back'], default: 'keep' },
   'no-way-back': { choices: ['restore', 'abort'], default: 'abort' },

@@ -7,9 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { staleOperationDetector } from '../../activities/lock/temporal-namespace.ts';
+import type { Explanation } from '../../domain/explain.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import { LockHarness, openStore, type Store } from './lock-harness.ts';
-import { deadlineMs } from '../waiting.ts';
+import { deadlineMs, untilValue } from '../waiting.ts';
 
 suite('a zone whose Temporal server is lost or restored', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-former-times-'));
@@ -92,6 +93,72 @@ suite('a zone whose Temporal server is lost or restored', () => {
       const next = await stage.begin('older', 'next');
       stage.release(next);
       assert.equal(await next.result(), 5, 'the zone is free');
+    });
+  });
+
+  const isAsked = async (handle: WorkflowHandle): Promise<boolean> =>
+    (await handle.query<Explanation>('explain')).question?.id === 'revived';
+
+  test('asks before an operation continues that was terminated in the queue after the backup', async () => {
+    const handles = ({ client }: LockHarness) =>
+      ['first', 'second', 'third'].map((name) => client.workflow.getHandle(`revived-${name}`)) as [
+        WorkflowHandle,
+        WorkflowHandle,
+        WorkflowHandle,
+      ];
+    await withServer('terminating', async (stage) => {
+      await stage.waitUntilHolding(await stage.begin('revived', 'first'));
+      for (const name of ['second', 'third'])
+        await stage.waitUntilQueued('revived', await stage.begin('revived', name));
+    });
+    copyFileSync(database('terminating'), database('reviving'));
+    await withServer('terminating', async (stage) => {
+      // The lock does not change hands, and the lock manager looks only at the front of its queue.
+      await handles(stage)[2].terminate();
+      await untilValue(
+        () => stage.holding('revived'),
+        ({ terminated }) => terminated !== undefined,
+        60,
+      );
+    });
+    await withServer('reviving', async (stage) => {
+      const [first, second, third] = handles(stage);
+      // A later termination must not erase the evidence of the restore.
+      const other = await stage.begin('revived', 'other');
+      await other.terminate();
+      await untilValue(
+        () => stage.holding('revived'),
+        ({ terminated }) => terminated?.workflowId === other.workflowId,
+        60,
+      );
+      for (const one of [first, second, third]) stage.release(one);
+      assert.equal(await first.result(), 1);
+      for (const one of [second, third]) await untilValue(() => isAsked(one), Boolean, 60);
+      const next = await stage.begin('revived', 'next');
+      stage.release(next);
+      assert.match(
+        await endOf(next),
+        /^done/,
+        'the questions hold no lock, and a new operation is not asked',
+      );
+      await second.signal('decide', { choice: 'continue', actor: 'alice' });
+      await third.signal('decide', { choice: 'abort', actor: 'alice' });
+      assert.match(await endOf(second), /^done/);
+      assert.match(await endOf(third), /not continued after the restore/);
+    });
+  });
+
+  test('asks no operation about a termination that Temporal still knows', async () => {
+    await withServer('known', async (stage) => {
+      const first = await stage.begin('known', 'first');
+      await stage.waitUntilHolding(first);
+      const second = await stage.begin('known', 'second');
+      await stage.waitUntilQueued('known', second);
+      await first.terminate();
+      stage.release(first);
+      stage.release(second);
+      assert.equal(await second.result(), 3);
+      assert.equal((await stage.holding('known')).terminated?.workflowId, 'known-first');
     });
   });
 

@@ -106,7 +106,7 @@ export class LockQueue {
 
   /** Signals the lock decision to each waiting operation. A request stays queued until its grant or refusal is sent. */
   answer({ requests }: ReconcileLockInput, settled: ReconcileLockResult): void {
-    const { fence, turns = [], admitted, gone } = settled;
+    const { fence, turns = [], admitted, gone, revived = [] } = settled;
     this.#settled = settled;
     if (gone.length > 0 && this.#isLong()) this.#hasRoom();
     for (const operation of gone) {
@@ -118,7 +118,11 @@ export class LockQueue {
     for (const request of this.requests) {
       if (admitted.includes(request.operation)) {
         const turn = turns.find((one) => one.operation === request.operation)?.turn;
-        this.#notifier.grant(request, turn ? { ...fence, turn } : fence, () => this.#onAnswered(request));
+        const grant = {
+          fence: turn ? { ...fence, turn } : fence,
+          ...(revived.includes(request.operation) && { mayBeRevived: true as const }),
+        };
+        this.#notifier.grant(request, grant, () => this.#onAnswered(request));
         continue;
       }
       const by = blockerOf(request, settled, waiting.count(request));
@@ -205,8 +209,12 @@ class Notifier {
     this.#notified.delete(operation);
   }
 
-  grant(request: LockRequest, fence: Fence, notified: OnSent): void {
-    this.#send(request, { operation: request.operation, kind: 'granted', fence }, notified);
+  grant(
+    request: LockRequest,
+    grant: { readonly fence: Fence; readonly mayBeRevived?: true },
+    notified: OnSent,
+  ): void {
+    this.#send(request, { operation: request.operation, kind: 'granted', ...grant }, notified);
   }
 
   refuse(request: LockRequest, by: LockBlocker, notified: OnSent): void {

@@ -18,6 +18,7 @@ import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal } from './messages.ts';
 import type { Operation } from './operation.ts';
+import { createDeclinedFailure } from './questions.ts';
 import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { MAKE_WAY_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
@@ -50,6 +51,7 @@ type FinalAnswer =
 export function createZoneLockClient(operation: Operation, abort: () => void): ZoneLockClient {
   let asked = false;
   let isReleased = false;
+  let isConfirmed = false;
   let end: FinalAnswer | undefined;
   let by: LockBlocker | undefined;
   let fence: Fence | undefined;
@@ -87,22 +89,26 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     if (!answered() && by !== undefined) await waitInQueue(request.zone, by);
     asking.cancel();
     fence = fenceIn(end as FinalAnswer, request.zone);
+    if (end?.kind !== 'granted' || !end.mayBeRevived || isConfirmed) return;
+    isConfirmed = true;
+    await whileReleased(() => confirmAfterRestore(operation));
+  };
+  const whileReleased = async (wait: () => Promise<void>): Promise<void> => {
+    const request = requestOf(operation);
+    if (request === undefined) return wait();
+    isReleased = true;
+    await yieldLock({ ...request, wait: true });
+    await wait();
+    [end, by] = [undefined, undefined];
+    await acquire({ ...request, askedAt: new Date().toISOString(), wait: true });
+    isReleased = false;
   };
   return {
     get fence() {
       return fence;
     },
     admit: () => acquire(requestOf(operation)),
-    async whileReleased(wait) {
-      const request = requestOf(operation);
-      if (request === undefined) return wait();
-      isReleased = true;
-      await yieldLock({ ...request, wait: true });
-      await wait();
-      [end, by] = [undefined, undefined];
-      await acquire({ ...request, askedAt: new Date().toISOString(), wait: true });
-      isReleased = false;
-    },
+    whileReleased,
     restore(given) {
       asked = given !== undefined;
       fence = given;
@@ -126,6 +132,17 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
       }
     },
   };
+}
+
+async function confirmAfterRestore(operation: Operation): Promise<void> {
+  const choice = await operation.ask({
+    id: 'revived',
+    text: "Temporal's database was restored from a backup, and a user may have terminated this operation after that backup. Continue it?",
+    choices: ['continue', 'abort'],
+    default: 'abort',
+  });
+  if (choice !== 'continue')
+    throw createDeclinedFailure("The operation was not continued after the restore of Temporal's database");
 }
 
 const yieldLock = (request: LockRequest): Promise<void> =>
