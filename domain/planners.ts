@@ -30,7 +30,7 @@ import { planZone } from './zone/operations/create.ts';
 import { type Route53RecordSet } from './zone/dns/environment-records.ts';
 import { requireEnvironmentHostedZoneId, planPromotion } from './zone/operations/promote.ts';
 import { planMachineRemoval } from './zone/operations/remove.ts';
-import { planMachineReplacement } from './zone/operations/replace.ts';
+import { planNodeReplace } from './zone/operations/regain-quorum.ts';
 import { onlyDirector, planRestore } from './zone/operations/restore.ts';
 import { assertDirectorLost } from './zone/operations/restore-checks.ts';
 import { withNamedOutages, type ControlPlaneState } from './zone/state/control-plane.ts';
@@ -195,7 +195,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    return planForApproval(request, () => planMachineReplacement(manifest, request, userData.node));
+    return planForApproval(request, () => planNodeReplace(manifest, request, userData.node));
   },
 
   MaintainEtcd: async (input: InputOf<'MaintainEtcd'>, { sources }: PlannerDependencies) =>

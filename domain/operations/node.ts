@@ -109,6 +109,13 @@ export const nodeOperations = {
       /** The name of the replacement machine. Default: an unused machine name of the same role. */
       joining: z.string().min(1).optional(),
       pool,
+      /** Other failed directors to replace too, because etcd has no quorum without them. */
+      together: z
+        .array(
+          z.strictObject({ machine: removalInput.shape.machine, instanceId: removalInput.shape.instanceId }),
+        )
+        .max(4)
+        .optional(),
       /** Replace the machine only if it is still stopped. */
       onlyOff: z.boolean().default(false),
       /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */

@@ -2,8 +2,13 @@ import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import type { PlannerResult } from '../../domain/planners.ts';
-import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
+import {
+  directorsNeededForQuorum,
+  planNodeReplace,
+  type NodeReplacePlan,
+} from '../../domain/zone/operations/regain-quorum.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { describeControlPlane } from '../account/ec2-readers.ts';
 import { readPrices } from '../account/prices.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
@@ -42,7 +47,11 @@ export async function prepare(
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
   await assertBordersSupportOperation(context, manifest, { type: 'NodeReplace', machine });
-  const plan = planMachineReplacement(manifest, { machine, instanceId, force, pool }, nodeUserData);
+  const together = machine.startsWith('director-')
+    ? directorsNeededForQuorum(await withAws(context, (aws) => describeControlPlane(aws, manifest)), machine)
+    : [];
+  const plan = planNodeReplace(manifest, { machine, instanceId, force, pool, together }, nodeUserData);
+  const names = [machine, ...together.map((one) => one.machine)].join(', ');
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
     await assertImageAndInstanceTypesAvailable(aws, manifest, [join]);
@@ -60,14 +69,21 @@ export async function prepare(
   return {
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
-    question: inSlot
-      ? `Replace ${machine} of ${manifest.domain} with a new machine that keeps its name and address?`
-      : `Replace ${machine} of ${manifest.domain} with ${join.machine.name}?`,
+    question: plan.together
+      ? `Replace ${names} of ${manifest.domain} with new machines that keep their names, addresses and data?`
+      : inSlot
+        ? `Replace ${machine} of ${manifest.domain} with a new machine that keeps its name and address?`
+        : `Replace ${machine} of ${manifest.domain} with ${join.machine.name}?`,
     plan: (inSlot || plan.goesFirst
       ? [removalSection, `then, ${how}:`, joinSection]
       : [joinSection, 'once the new node is ready:', removalSection]
-    ).join('\n\n'),
-    destroys: machineDestructionLines(remove, load),
+    )
+      .concat(quorumLines(plan))
+      .join('\n\n'),
+    destroys: [
+      ...machineDestructionLines(remove, load),
+      ...(plan.together ?? []).flatMap((one) => machineDestructionLines(one.remove)),
+    ],
     document: { ...plan, costs, state, load: load ?? null },
     hash,
     input: {
@@ -80,14 +96,23 @@ export async function prepare(
       joining: join.machine.name,
       pool,
       drainDeadlineMs,
+      ...(plan.together && { together }),
       ...((state !== 'running' || load?.ready === false) && { urgent: true }),
     },
     done: ({ joined, removed }) =>
-      inSlot
-        ? `${machine} is replaced: ${joined.instanceId} at ${joined.privateIp}, previously ${removed.instanceId || 'none'}`
-        : [formatNodeJoinResult(joined), formatNodeRemovalResult(removed)].join('\n'),
+      plan.together
+        ? `${names} are replaced, and etcd accepts writes again; replace any other failed director next`
+        : inSlot
+          ? `${machine} is replaced: ${joined.instanceId} at ${joined.privateIp}, previously ${removed.instanceId || 'none'}`
+          : [formatNodeJoinResult(joined), formatNodeRemovalResult(removed)].join('\n'),
   };
 }
+
+const quorumLines = ({ remove, together = [] }: NodeReplacePlan): string[] =>
+  together.map(
+    (one) =>
+      `etcd has no quorum with ${remove.machine} alone, so ${one.remove.machine} (${one.remove.instanceId || 'no instance'}), which is not running, is replaced in the same way`,
+  );
 
 export const recheck = (
   { context }: RequestDependencies,

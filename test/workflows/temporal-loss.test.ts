@@ -125,6 +125,7 @@ suite('a zone whose Temporal server is lost or restored', () => {
       const [first, second, third] = handles(stage);
       // A later termination must not erase the evidence of the restore.
       const other = await stage.begin('revived', 'other');
+      await stage.waitUntilQueued('revived', other);
       await other.terminate();
       await untilValue(
         () => stage.holding('revived'),

@@ -29,6 +29,7 @@ import {
   type StateOfMachineToRemove,
   type NodeRemoveResult,
 } from './remove-machine.ts';
+import { regainQuorum } from './regain-quorum.ts';
 import { isSpotPoolInstance } from '../../domain/zone/operations/spot-nodes.ts';
 
 export interface NodeReplaceResult {
@@ -40,6 +41,7 @@ export interface NodeReplaceResult {
 export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
   runOperation(operations.NodeReplace, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'NodeReplace', input);
+    if (plan.together) return regainQuorum(operation, input, plan);
     const { join, remove, hash } = plan;
     let before = await describeMachine(operation, input, remove);
     const isUnresponsive =

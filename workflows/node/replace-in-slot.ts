@@ -50,13 +50,17 @@ export async function replaceMachineInPlace(
   found: StateOfMachineToRemove,
 ) {
   const { join, remove, inSlot } = plan;
-  const result = await operation.stops.replaceWithoutStop(hasNewMachine(remove.machine), () =>
-    deleteAndRecreate(operation, input, plan, found),
-  );
+  const result = await replaceWithoutHealthCheck(operation, input, plan, found);
   // This check depends on the other directors too, so it must not delay an abort or their repair.
   if (remove.role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);
   return result;
 }
+
+/** Like `replaceMachineInPlace`, but leaves a director's health check to the caller. */
+export const replaceWithoutHealthCheck: typeof deleteAndRecreate = (operation, input, plan, found) =>
+  operation.stops.replaceWithoutStop(hasNewMachine(plan.remove.machine), () =>
+    deleteAndRecreate(operation, input, plan, found),
+  );
 
 type ReplacementInput = RemoveMachineInput & { readonly directorsDown?: boolean };
 

@@ -1,0 +1,56 @@
+/** `update.replan` on a real zone store. */
+import { MockActivityEnvironment } from '@temporalio/testing';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
+import { planStore, readPlan, readTextReferencedByPlan } from '../../activities/cloud/store/plans.ts';
+import { createPlannerDependencies, planMutations } from '../../activities/operation/plan-mutations.ts';
+import { windowMutations } from '../../activities/operation/window-mutations.ts';
+import { writeObjectText } from '../../connections/zone-store.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { operations } from '../../domain/operations.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { activeZone, withTwin, withWorkers } from '../decisions/zones.ts';
+import { zoneSpec } from '../domain/zone-fixtures.ts';
+import { startCloud } from './emulator.ts';
+
+const run = <T>(activity: () => Promise<T>): Promise<T> =>
+  new MockActivityEnvironment().run(() => withMutationGuard(async () => undefined, activity));
+
+test('rewrites the stored plan with its user data, and can be repeated', async (t) => {
+  const cloud = await startCloud();
+  t.after(() => cloud.stop());
+  const [bucket, { clients }, imageId] = [await cloud.bucket('replan'), cloud, cloud.front.sourceImageId];
+  const [store, operation, { signal }] = [
+    planStore(clients.s3, bucket),
+    'update-zone03.1',
+    new AbortController(),
+  ];
+  const world = activeZone(withWorkers(1), { imageId });
+  const spec = zoneSpec({ ...withWorkers(1), workers: [{ instanceType: 'm6i.large', count: 1 }] });
+  const given = { actor: 'alice', environment: 'prod.example.com', zone: 'zone03', bucket, spec, imageId };
+  const input = parse(operations.UpdateZone.input, given, 'the input');
+  const write = (manifest: unknown) =>
+    writeObjectText(clients, bucket, manifestKey('zone03'), JSON.stringify(manifest));
+  await write(world.manifest);
+  const { 'plan.make': make } = planMutations(store, createPlannerDependencies(clients, bucket));
+  await run(() => make({ operation, type: 'UpdateZone', input, part: ['outline'] }));
+  const approved = await readPlan<'UpdateZone'>(store, operation, signal);
+  assert.deepEqual(approved.outline.moves, [{ join: 'worker-1', remove: 'worker-0' }]);
+
+  const { manifest = assert.fail() } = withTwin(world, 'worker-0', 'worker-1');
+  await write({
+    ...manifest,
+    made: manifest.made.filter(({ step }) => !step.startsWith('machines/worker-0/')),
+  });
+  const { 'update.replan': replan } = windowMutations(clients, { bucket });
+  await run(() => replan({ operation, input }));
+  const revision = await run(() => replan({ operation, input }));
+  const { revisions = [], moves } = await readPlan<'UpdateZone'>(store, operation, signal);
+  assert.deepEqual(revisions[revision]?.moves, [{ join: 'worker-0', remove: 'worker-1' }]);
+  assert.equal(revisions[revision]?.hash, approved.hash);
+  const { userData } = moves[0]?.join?.steps.find(({ kind }) => kind === 'instance')
+    ?.plan as PlanOf<'instance'>;
+  assert.notEqual(await readTextReferencedByPlan(clients.s3, userData ?? assert.fail(), signal), '');
+});
