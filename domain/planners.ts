@@ -14,6 +14,7 @@ import type { RecoverySource, RecoverySourceName } from './recovery/source.ts';
 import { summarizeApplyPlan, planApply } from './services/plan/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow } from './services/plan/change.ts';
 import { assertServicesAllowSettings } from './services/plan/needed-settings.ts';
+import { planLikeTheClient } from './compat/unfinished-rolls.ts';
 import { computePlanMatchingApproval } from './compat/deprecated-services.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
@@ -265,14 +266,19 @@ export const planners = {
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {
     const zoneState = await sources.ground(request.zone);
-    return computePlanMatchingApproval(
+    return planLikeTheClient(
       request,
-      (options, asEarlierRelease) =>
-        planServiceChangeOrThrow({
-          ...buildChangeRequest(zoneState, { ...request, options }, running),
-          asEarlierRelease,
-        }),
-      ({ spec }) => [spec],
+      { ground: zoneState, running: { [request.service]: running } },
+      (state) =>
+        computePlanMatchingApproval(
+          request,
+          (options, asEarlierRelease) =>
+            planServiceChangeOrThrow({
+              ...buildChangeRequest(state.ground, { ...request, options }, state.running[request.service]),
+              asEarlierRelease,
+            }),
+          ({ spec }) => [spec],
+        ),
     );
   },
 
@@ -281,11 +287,13 @@ export const planners = {
     { sources }: PlannerDependencies,
   ) => {
     const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
-    const plan = computePlanMatchingApproval(
-      request,
-      (options, asEarlierRelease) =>
-        planApply({ ground: zoneState, services, ...request, options, asEarlierRelease }),
-      ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
+    const plan = planLikeTheClient(request, { ground: zoneState, running: request.running }, (state) =>
+      computePlanMatchingApproval(
+        request,
+        (options, asEarlierRelease) =>
+          planApply({ services, ...request, ...state, options, asEarlierRelease }),
+        ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
+      ),
     );
     return { ...plan, outline: summarizeApplyPlan(plan) };
   },

@@ -1,6 +1,6 @@
 import { hashPlan } from './plan-hash.ts';
 import { planFirstServices, plannedManifest } from './services/plan/new-zone.ts';
-import { recordedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
+import { committedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
 import { ZonewrightError } from './errors.ts';
 import { GENESIS_DIRECTOR } from './hosts.ts';
 import type { ZoneFacts } from './zone/layout/facts.ts';
@@ -73,7 +73,7 @@ export function planUpgrade(
     );
   mustLoseNothing(manifest);
   if (carryObjects) assertNotOlderKubernetes(manifest, spec);
-  const services = recordedServiceSpecs(zoneState);
+  const services = committedServiceSpecs(zoneState);
   planFirstServices(plannedManifest(next, spec, facts), services);
   const plan = {
     zone,

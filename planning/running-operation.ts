@@ -27,7 +27,7 @@ export async function findRunningOperation(
   return found ?? findUnderAnotherId(client, name, except);
 }
 
-async function findByWorkflowId(client: Client, id: string): Promise<RunningOperation | undefined> {
+export async function findByWorkflowId(client: Client, id: string): Promise<RunningOperation | undefined> {
   try {
     const found = await client.workflow.getHandle(id).describe();
     return found.status.name === 'RUNNING' ? runningOperationOf(found) : undefined;

@@ -17,6 +17,7 @@ import { authority } from '../../domain/resources/authority.ts';
 import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';
 import { OAUTH2_REGISTRATIONS_PREFIX } from '../../domain/services/spec/oauth2.ts';
 import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-secrets.ts';
+import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { secretsOf, servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { secretKey, storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
@@ -154,7 +155,7 @@ async function copyServices(
     parseStoredJsonText(servicesRecordSchema, text, `"${key}"`),
   );
   const services = Object.values(currentServicesRecord(manifest, record).services);
-  const specs = services.map(({ spec }) => spec);
+  const specs = services.flatMap((one) => [one.spec, committedVersionOf(one).spec]);
   const required = [
     ...specs.flatMap(({ secrets = [] }) => secrets.map(({ name }) => name)),
     ...secretNamesUsedByMetricGates(specs),

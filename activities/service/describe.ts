@@ -1,4 +1,4 @@
-import type { V1Service } from '@kubernetes/client-node';
+import type { V1Service, V2HorizontalPodAutoscaler } from '@kubernetes/client-node';
 import { type RoutingDefinition, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
@@ -7,15 +7,23 @@ import {
   needsCurrentRouters,
 } from '../../domain/services/plan/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
+import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
+import { isPausedTarget } from './manifests/autoscaler.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { listInstancePods, type InstancePod, namespaceOf } from './instance-pods.ts';
-import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
+import {
+  connectKubernetesClients,
+  DEREGISTERING_ANNOTATION,
+  listStatefulSets,
+  SCALED_UP_ANNOTATION,
+  type ServiceStatefulSet,
+} from './stateful-sets.ts';
 import { routersWithoutSplits } from './routing.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
-export interface ServiceDescription {
+export interface ServiceDescription extends ChangeTraces {
   readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
   readonly definition?: RoutingDefinition;
   /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets, but are not from its manifests. */
@@ -40,7 +48,7 @@ export async function describeService(
     listStatefulSets(api, service),
     listed ?? listInstancePods(api, service),
     readEffectiveRouting(access, service),
-    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace, labelSelector: `!${SERVICE_LABEL}` }),
+    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace }),
     api.core.listNamespacedService({ namespace }),
   ]);
   const names = new Set(sets.map(({ name }) => name));
@@ -59,7 +67,10 @@ export async function describeService(
       };
     }),
     ...(definition === undefined ? {} : { definition }),
+    ...(routing.traffic && { hasTrafficSplit: true }),
+    ...tracesOf(service, sets, scalers.items),
     autoscalers: scalers.items
+      .filter(({ metadata }) => metadata?.labels?.[SERVICE_LABEL] === undefined)
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
@@ -68,6 +79,24 @@ export async function describeService(
         ? [...known, SPLITS_TRAFFIC]
         : known.filter((path) => !needsCurrentRouters(path)),
     ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
+  };
+}
+
+function tracesOf(
+  service: string,
+  sets: readonly ServiceStatefulSet[],
+  scalers: readonly V2HorizontalPodAutoscaler[],
+): ChangeTraces {
+  const keys = sets.flatMap(({ annotations }) => Object.keys(annotations));
+  const has = (annotation: string): boolean => keys.some((key) => key.startsWith(`${annotation}-`));
+  const isPaused = scalers.some(
+    ({ metadata, spec }) =>
+      metadata?.labels?.[SERVICE_LABEL] === service && isPausedTarget(spec?.scaleTargetRef.name ?? ''),
+  );
+  return {
+    ...(isPaused && { hasPausedAutoscaler: true }),
+    ...(has(SCALED_UP_ANNOTATION) && { hasAddedInstances: true }),
+    ...(has(DEREGISTERING_ANNOTATION) && { hasDeregisteredInstances: true }),
   };
 }
 

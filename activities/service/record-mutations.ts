@@ -4,7 +4,7 @@ import { sha256Hex, isEqualJson } from '../../domain/hash.ts';
 import {
   currentServicesRecord,
   zoneStateOf,
-  recordedServiceSpecs,
+  committedServiceSpecs,
 } from '../../domain/services/plan/zone-state.ts';
 import {
   servicesRecordKey,
@@ -30,7 +30,6 @@ import {
   type ZoneServicesLocation,
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { committedSpecOf } from '../../domain/services/state/restored.ts';
 import { successorsAfterChange, withMovedServices } from '../../domain/services/state/successors.ts';
 
 export interface ServicesRecordUpdate extends ZoneServicesLocation {
@@ -77,16 +76,9 @@ export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       const signal = Context.current().cancellationSignal;
       const readState = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
       const [old, next] = await Promise.all([readState(from), readState(to)]);
-      const specs = { ...recordedServiceSpecs(old) };
-      for (const [service, one] of Object.entries(old.recorded)) {
-        const { stored } = await readServiceRevisions(
-          s3,
-          { bucket, key: revisionsKey(from, service) },
-          signal,
-        );
-        specs[service] = committedSpecOf(one, stored?.revisions ?? []).spec;
-      }
-      const { digest, text } = serializeServicesSpec(withOAuth2ClientVersions(next, specs));
+      const { digest, text } = serializeServicesSpec(
+        withOAuth2ClientVersions(next, committedServiceSpecs(old)),
+      );
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);
       return digest;
     },
@@ -121,7 +113,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       const key = { bucket: name.bucket, key: servicesRecordKey(name.zone) };
       await writeIfUnchanged(s3, key, next, stored?.etag);
       for (const [service, one] of Object.entries(services))
-        if (one && revisedBy)
+        if (one && revisedBy && one.committed === undefined)
           await addRevision(s3, { ...name, service }, current.zoneCreatedAt, { ...one, ...revisedBy });
     },
   ),

@@ -104,7 +104,11 @@ export const serviceMutations = (access: ServicesAccess) => {
       }) => {
         const api = cluster();
         await stopSurplusStandIns(access, service, api.signal);
-        for (const generation of stopped) {
+        // A kept or terminated roll can have left a generation without instances, which no plan names.
+        const empty = (await listStatefulSets(api, service))
+          .filter(({ replicas, isOurs, generation }) => replicas === 0 && isOurs && generation !== stays)
+          .map(({ generation }) => generation);
+        for (const generation of new Set([...stopped, ...empty])) {
           const set = await readStatefulSet(api, service, generation);
           if (!set) continue;
           if (set.replicas > 0 || !set.isOurs)

@@ -1,5 +1,6 @@
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
 
@@ -22,10 +23,10 @@ export function summarizeServices(
   nodes: readonly NodeState[] | undefined,
 ): ZoneService[] {
   const running = nodes?.flatMap(({ instances }) => instances);
-  return Object.entries(zoneState.recorded).map(([service, { generations, version, definition }]) => ({
+  return Object.entries(zoneState.recorded).map(([service, { generations, definition, ...recorded }]) => ({
     service,
     instances: generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
-    version,
+    version: committedVersionOf(recorded).version,
     // Two generations run during a roll; the newer one has the desired count.
     count: generations.at(-1)?.count ?? 0,
     ready: running?.filter((one) => one.service === service && one.ready).length ?? null,

@@ -1,6 +1,7 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-secrets.ts';
+import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
@@ -17,7 +18,10 @@ export async function findSecretConsumers(
     ...(hasSignIn ? [{ name: signInSecretName(zone), user: `the router of ${zone}` }] : []),
     ...Object.entries(recorded).flatMap(([service, one]) =>
       [
-        ...new Set([...secretsOf(one).map(({ name }) => name), ...secretNamesUsedByMetricGates([one.spec])]),
+        ...new Set([
+          ...secretsOf(one).map(({ name }) => name),
+          ...secretNamesUsedByMetricGates([one.spec, committedVersionOf(one).spec]),
+        ]),
       ].map((name) => ({
         name,
         user: `${service} of ${zone}`,

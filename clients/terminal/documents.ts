@@ -20,7 +20,8 @@ import type { Cadence, ScheduleDetails, ScheduleSummary } from '../../domain/sch
 import type { CoreService } from '../../domain/services/spec/core.ts';
 import type { InstanceState } from '../../domain/services/state/instances.ts';
 import type { ConvertedCertificate } from '../../domain/services/spec/pki-catalog.ts';
-import type { RecordedService } from '../../domain/services/state/record.ts';
+import type { ServiceLeftovers } from '../../domain/services/state/leftovers.ts';
+import type { RecordedService, ServiceVersion } from '../../domain/services/state/record.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { SecretVersion } from '../../domain/services/state/secret-versions.ts';
 import type { ClusterComponentHealth } from '../../domain/zone/state/health.ts';
@@ -123,6 +124,8 @@ export interface Documents {
     readonly releases?: readonly MachineZonewrightVersion[];
     /** When the zone's certificates expire. An expired one makes `healthy` false. */
     readonly certificates: ZoneCertificates;
+    /** What kept or terminated operations have left of services. Each also has a warning. */
+    readonly leftovers: readonly ServiceLeftovers[];
     /** Missing, paused or overdue backups. Warnings change neither `healthy` nor the exit code. */
     readonly warnings: readonly string[];
   };
@@ -158,7 +161,11 @@ export interface Documents {
   /** `service core`: the zone's built-in systemd units, described as services. */
   'core-services/1': { readonly zone: string; readonly services: readonly CoreService[] };
   /** `service show`: the service's recorded definition, URLs and instances. */
-  'service/1': RecordedService & {
+  'service/1': Omit<RecordedService, 'committed'> & {
+    /** The version of a roll that is open, or was kept or terminated. `spec` and `version` are the committed ones. */
+    readonly attempted?: ServiceVersion;
+    /** What a kept or terminated operation has left, with the command that ends it. At most one entry. */
+    readonly leftovers: readonly ServiceLeftovers[];
     readonly zone: string;
     readonly service: string;
     /** The service's URLs outside the zone. */

@@ -94,6 +94,11 @@ export const servicesOperations = {
        * specification instead.
        */
       queued: z.boolean().optional(),
+      /**
+       * For a queued update: the specification to use instead if the roll before it commits. `base` is the SHA-256 of
+       * that roll's specification.
+       */
+      ifCommitted: z.strictObject({ base: z.string(), spec: serviceSchema }).optional(),
       /** Go before the routine operations that wait for the zone lock. Set for a rollback. */
       urgent: z.boolean().optional(),
     }),

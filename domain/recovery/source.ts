@@ -7,7 +7,7 @@ import {
   servicesOfRecoverySet,
   type RecoverySet,
 } from '../backups/recovery-set.ts';
-import { committedSpecOf } from '../services/state/restored.ts';
+import { committedVersionOf, withCommittedVersion } from '../services/state/committed.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { secretNamesUsedByMetricGates } from '../services/state/gate-secrets.ts';
 import {
@@ -58,7 +58,7 @@ export async function readRecoverySource(
   const services = Object.fromEntries(
     Object.entries(servicesOfRecoverySet(set).services).map(([service, recorded]) => [
       service,
-      committedSpecOf(recorded, revisionsOfRecoverySet(set, service)).spec,
+      committedVersionOf(withCommittedVersion(recorded, revisionsOfRecoverySet(set, service))).spec,
     ]),
   );
   const specs = Object.values(services);

@@ -23,7 +23,8 @@ import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
 import { PendingBundles } from '../secrets/bundles.ts';
-import { checkManifestsInZone, withoutDeletedServices } from '../services/manifests/zone-checks.ts';
+import { checkManifestsInZone } from '../services/manifests/zone-checks.ts';
+import { withRunningServices } from '../services/running-services.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -107,7 +108,11 @@ async function requestApply(
   const { zone, environment } = zoneState;
   const { bucket } = context.store;
   const plan = planApply({
-    ...(await withoutDeletedServices(sources, zoneState, services)),
+    ...(await withRunningServices(
+      sources,
+      zoneState,
+      only ?? Object.keys({ ...zoneState.recorded, ...services }),
+    )),
     services,
     options,
     prune,

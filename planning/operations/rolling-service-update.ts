@@ -1,5 +1,5 @@
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { serviceSchema } from '../../domain/services/spec/service.ts';
+import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { defined, documentOf, invalidKey, refuseTogether } from '../input/short-input.ts';
@@ -10,14 +10,18 @@ import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import type { OperationRequest } from '../request.ts';
 import { type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
-import { prepareServiceChange } from '../services/service-change.ts';
+import { prepareServiceChange, type WantedChange } from '../services/service-change.ts';
+import { withRunningServices } from '../services/running-services.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { committedVersionOf, hasUnfinishedRoll } from '../../domain/services/state/committed.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { PendingBundles } from '../secrets/bundles.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { ClientError } from '../../connections/errors.ts';
 
 interface RollingUpdateOptions extends RollFlags {
-  /** Services file to take the spec from. Default: the running spec. */
+  /** Services file to take the spec from. Default: the committed spec. */
   readonly file?: UserDocument;
   readonly namespace?: string;
   /** New container images, each written as `<image>` or `<container>=<image>`. */
@@ -86,7 +90,7 @@ async function prepareRollingUpdate(
           ),
         };
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const recorded = requireService(zoneState.recorded, service, zoneState.zone);
+  requireService(zoneState.recorded, service, zoneState.zone);
   assertNoUrlCredentialsInServices(
     file ?? {},
     zoneState.recorded,
@@ -94,9 +98,24 @@ async function prepareRollingUpdate(
     sources.progress,
   );
   const given = file && resolveEndpoints(zoneState, file)[service];
-  const spec = withContainerImages(service, given ?? recorded.spec, flags.image ?? []);
-  const request = await prepareServiceChange(sources, zoneState, { service, spec }, flags);
+  const wanted = editCommittedSpec(zoneState, service, flags, (spec) =>
+    withContainerImages(service, given ?? spec, flags.image ?? []),
+  );
+  const state = await withRunningServices(sources, zoneState, [service]);
+  const request = await prepareServiceChange(sources, state, wanted, flags);
   return given?.from ? { ...request, provide: () => bundles.upload() } : request;
+}
+
+/** @throws {ClientError} if the zone has no such service */
+function editCommittedSpec(
+  zoneState: ZoneState,
+  service: string,
+  { queue, supersede }: RollFlags,
+  edit: (spec: ServiceSpec) => ServiceSpec,
+): WantedChange {
+  const recorded = requireService(zoneState.recorded, service, zoneState.zone);
+  const spec = edit(committedVersionOf(recorded).spec);
+  return { service, spec, afterOpenRoll: queue && !supersede ? edit(recorded.spec) : undefined };
 }
 
 /** Plans replacing all instances without changing the spec. @throws {ClientError} if the zone has no such service */
@@ -107,8 +126,13 @@ async function prepareServiceRestart(
   flags: RollFlags,
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const { spec } = requireService(zoneState.recorded, service, zoneState.zone);
-  return prepareServiceChange(sources, zoneState, { service, spec, restart: true }, flags);
+  const wanted = { ...editCommittedSpec(zoneState, service, flags, (spec) => spec), restart: true };
+  return prepareServiceChange(
+    sources,
+    await withRunningServices(sources, zoneState, [service]),
+    wanted,
+    flags,
+  );
 }
 
 async function prepareServiceScale(
@@ -119,7 +143,16 @@ async function prepareServiceScale(
   flags: RollFlags,
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const { spec } = requireService(zoneState.recorded, service, zoneState.zone);
+  const wanted = editCommittedSpec(zoneState, service, flags, (spec) => scaled(service, spec, count));
+  return prepareServiceChange(
+    sources,
+    await withRunningServices(sources, zoneState, [service]),
+    wanted,
+    flags,
+  );
+}
+
+function scaled(service: string, spec: ServiceSpec, count: number | 'all'): ServiceSpec {
   const autoscaler = autoscalerOf(spec.from);
   if (autoscaler)
     throw new ClientError(
@@ -134,17 +167,20 @@ async function prepareServiceScale(
   );
   // `min_available` cannot exceed the number of instances.
   const maxInstances = Number(num_instances) || Infinity;
-  const scaled = {
+  return {
     ...spec,
     num_instances,
     ...(typeof spec.min_available === 'number'
       ? { min_available: Math.min(spec.min_available, maxInstances) }
       : {}),
   };
-  return prepareServiceChange(sources, zoneState, { service, spec: scaled }, flags);
 }
 
-/** Plans a rollback of a service to an earlier revision. @throws {ClientError} if the revision does not exist */
+/**
+ * Plans a rollback of a service to an earlier revision. After an unfinished roll, the default is the committed version.
+ *
+ * @throws {ClientError} if the revision does not exist
+ */
 async function prepareServiceRollback(
   sources: RequestDependencies,
   name: string,
@@ -153,8 +189,22 @@ async function prepareServiceRollback(
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const revisions = await readRevisions(sources.context, zoneState, service);
-  const { spec } = selectRollbackRevision(revisions, zoneState, service, to);
-  const request = await prepareServiceChange(sources, zoneState, { service, spec }, flags);
+  const state = await withRunningServices(sources, zoneState, [service]);
+  const committed = to === undefined ? specBeforeUnfinishedRoll(state.ground, service, flags) : undefined;
+  const spec = committed ?? selectRollbackRevision(revisions, zoneState, service, to).spec;
+  const request = await prepareServiceChange(sources, state, { service, spec }, flags);
   // A queued rollback must not pass the rolls that it is meant to follow.
   return request.input.queued ? request : { ...request, input: { ...request.input, urgent: true } };
+}
+
+function specBeforeUnfinishedRoll(
+  zoneState: ZoneState,
+  service: string,
+  { queue, supersede }: RollFlags,
+): ServiceSpec | undefined {
+  const recorded = zoneState.recorded[service];
+  if (recorded === undefined || recorded.committed === null || !hasUnfinishedRoll(recorded)) return undefined;
+  const { spec } = committedVersionOf(recorded);
+  // An open restart changes no spec, so a rollback that follows it means the revision before.
+  return (queue || supersede) && isEqualJson(spec, recorded.spec) ? undefined : spec;
 }

@@ -1,16 +1,10 @@
 import { isEqualJson } from '../../domain/hash.ts';
-import {
-  currentRevisions,
-  revisionsKey,
-  revisionsSchema,
-  type Revision,
-} from '../../domain/services/state/revisions.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import type { Revision } from '../../domain/services/state/revisions.ts';
+import { committedSpecOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { readDocument } from '../../connections/zone-store.ts';
-import { requireService } from '../zones/zone-state.ts';
+import { readStoredRevisions, requireService } from '../zones/zone-state.ts';
 
 /**
  * Reads a service's revisions, oldest first. Also works for a removed service.
@@ -19,20 +13,20 @@ import { requireService } from '../zones/zone-state.ts';
  */
 export async function readRevisions(
   context: ZonewrightContext,
-  { zone, zoneCreatedAt, recorded }: ZoneState,
+  state: ZoneState,
   service: string,
 ): Promise<readonly Revision[]> {
-  const object = { bucket: context.store.bucket, key: revisionsKey(zone, service) };
-  const stored = await withAws(context, (aws) => readDocument(aws, object, revisionsSchema, 'revisions'));
-  const revisions = currentRevisions(zoneCreatedAt, stored);
-  if (revisions.length === 0) requireService(recorded, service, zone);
+  const revisions = await withAws(context, (aws) =>
+    readStoredRevisions(aws, context.store.bucket, state, service),
+  );
+  if (revisions.length === 0) requireService(state.recorded, service, state.zone);
   return revisions;
 }
 
 /**
  * Selects the revision to roll back to.
  *
- * @param to the revision number. Default: the latest revision that differs from the running spec.
+ * @param to the revision number. Default: the latest revision that differs from the committed spec.
  * @throws {ClientError} if there is no such revision
  */
 export function selectRollbackRevision(
@@ -41,7 +35,7 @@ export function selectRollbackRevision(
   service: string,
   to: number | undefined,
 ): Revision {
-  const now = recorded[service]?.spec;
+  const now = committedSpecOf({ recorded }, service);
   const found = revisions.findLast((one) =>
     to === undefined ? !isEqualJson(one.spec, now) : one.revision === to,
   );

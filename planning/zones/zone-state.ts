@@ -6,6 +6,13 @@ import { readDocument } from '../../connections/zone-store.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { zoneStateOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
+import { withCommittedVersions } from '../../domain/services/state/committed.ts';
+import {
+  currentRevisions,
+  revisionsKey,
+  revisionsSchema,
+  type Revision,
+} from '../../domain/services/state/revisions.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -68,7 +75,22 @@ export async function readZoneStateForManifest(
   manifest: ZoneManifest,
 ): Promise<ZoneState> {
   const key = servicesRecordKey(manifest.zone);
-  return zoneStateOf(manifest, await readDocument(aws, { bucket, key }, servicesRecordSchema, 'record'));
+  const state = zoneStateOf(
+    manifest,
+    await readDocument(aws, { bucket, key }, servicesRecordSchema, 'record'),
+  );
+  return withCommittedVersions(state, (service) => readStoredRevisions(aws, bucket, state, service));
+}
+
+/** Reads a service's revisions, oldest first. */
+export async function readStoredRevisions(
+  aws: Pick<AwsClients, 's3'>,
+  bucket: string,
+  { zone, zoneCreatedAt }: ZoneState,
+  service: string,
+): Promise<readonly Revision[]> {
+  const object = { bucket, key: revisionsKey(zone, service) };
+  return currentRevisions(zoneCreatedAt, await readDocument(aws, object, revisionsSchema, 'revisions'));
 }
 
 function pick(manifests: readonly ZoneManifest[], zone: string | undefined): ZoneManifest {

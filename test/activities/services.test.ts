@@ -479,6 +479,45 @@ suite('services on a real API server and etcd', () => {
       assert.deepEqual(await start(true), { absent: 1 });
     }));
 
+  test('reports the traces of an unfinished change, and a commit deletes a generation without instances', async () => {
+    for (const generation of [1, 2])
+      await generations().create({
+        owner: uniqueOwner('services/left'),
+        plan: planOf('left', generation, generation * 2 - 1),
+      });
+    await grow('left', 1, 1, 2);
+    await route('left', [1, 2]);
+    const look = async () => {
+      const found = await inActivity(() => queries()['service.look']({ service: 'left' }));
+      return [
+        found.generations.length,
+        found.autoscalers,
+        Object.keys(found).filter((key) => key.startsWith('has')),
+      ];
+    };
+    assert.deepEqual(await look(), [2, [], []]);
+    const plan = { service: 'left', generation: 1, first: 2, count: 1, keep: 1, announced: 1 };
+    await withdrawals().create({ owner: uniqueOwner('services/left/g1/withdrawal'), plan });
+    await write('/services/left/traffic', '{"operation":"roll","sequence":1,"first":3,"percent":0}');
+    const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'left-g1-paused-for-a-roll' };
+    await api().autoscaling.createNamespacedHorizontalPodAutoscaler({
+      namespace: SERVICES_NAMESPACE,
+      body: {
+        metadata: { name: 'left', labels: generationLabels('left', { generation: 1 }) },
+        spec: { maxReplicas: 9, scaleTargetRef },
+      },
+    });
+    assert.deepEqual(await look(), [
+      2,
+      [],
+      ['hasTrafficSplit', 'hasPausedAutoscaler', 'hasDeregisteredInstances'],
+    ]);
+    await inActivity(() =>
+      mutations()['service.settle']({ service: 'left', stopped: [], minAvailable: 'no budget' }),
+    );
+    assert.equal((await look())[0], 1);
+  });
+
   test('restores the previous disruption budget on undo, and refuses to change a foreign one', async () => {
     const budgets = handlerRunner('disruption-budget', disruptionBudgetHandler(plane.access));
     const read = async () =>

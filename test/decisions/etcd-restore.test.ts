@@ -3,6 +3,7 @@ import type { ProofRecord } from '../../domain/etcd/backup.ts';
 import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
+import { servicesOf, withServices } from './running-services.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -166,6 +167,27 @@ decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
     then: 'done',
     gone: OLD,
     left: [BACKUP, ...FRESH],
+  },
+]);
+
+const serving = withServices(world, servicesOf({ web: 'web:1' }));
+const [committed] = serving.services.web.generations;
+const midRoll = { generations: [committed, { generation: 2, version: 'rejected', first: 4, count: 3 }] };
+decisionTable({ type: 'EtcdRestore', world: serving, input: { backup: 'nightly' } }, [
+  {
+    when: 'the backup holds a rejected version, which gets no traffic before it is aborted',
+    answers: {
+      'services.look': { web: { ...midRoll, known: ['traffic splits'] } },
+      'recovery.serviceRecords': { web: { ...serving.services.web, ...midRoll } },
+    },
+    aborted: 'discovery.loaded',
+    then: 'Aborted',
+    left: [BACKUP, 'services/web/traffic'],
+    check: ({ cloud }) => {
+      assert.deepEqual(cloud.world.of('service-traffic', 'web'), [{ service: 'web', first: 4, percent: 0 }]);
+      const split = cloud.calls.indexOf('service-traffic.create services/web/traffic');
+      assert.ok(split < cloud.calls.indexOf('services.projected'), 'before the routers get access');
+    },
   },
 ]);
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { queuedChangeHash } from '../../domain/services/plan/change.ts';
+import { queuedChangeHash, specHash } from '../../domain/services/plan/change.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
@@ -49,6 +49,23 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     changes: [],
   },
   { when: 'it was queued and the service already matches', input: queued(same!), then: 'done', changes: [] },
+  ...[
+    { roll: 'has committed', base: same, image: 'web:3' },
+    { roll: 'was undone', base: spec, image: 'web:2' },
+  ].map(({ roll, base, image }) => {
+    const ifCommitted = { base: specHash(base), spec: servicesOf({ web: 'web:3' }).web };
+    const desired = { ...queued(spec), ifCommitted };
+    return {
+      when: `it was queued behind a roll that ${roll}`,
+      input: { ...desired, approvedPlan: queuedChangeHash('zone03', desired) },
+      then: 'done',
+      ...rolled,
+      check: ({ cloud }) => {
+        const { spec: now, committed } = cloud.world.services.web;
+        assert.deepEqual([now.containers[0].image, committed], [image, undefined]);
+      },
+    };
+  }),
   { when: 'this version is already running', input: { spec: same! }, then: 'Conflict', changes: [] },
   {
     when: 'an autoscaler manages the service',
@@ -253,6 +270,7 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ..
     asks: { canary: 'continue' },
     then: 'GateFailed',
     left: ['services/web/g2', 'services/web/traffic'],
+    check: ({ cloud }) => assert.deepEqual(cloud.world.services.web.committed?.spec, same),
   },
   {
     when: 'a border of 0.2.0 fails on NaN and gets a query that filters it out',

@@ -1,5 +1,5 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { zoneStateOf, recordedServiceSpecs } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, committedServiceSpecs } from '../../domain/services/plan/zone-state.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { hashOfDestroyPlan, nextResourcesToDelete } from '../../domain/zone/operations/destroy.ts';
@@ -120,13 +120,13 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   },
   'manifest.nextToGo': ({ limit }, world) => nextResourcesToDelete(manifestOf(world)).slice(0, limit),
   'services.copy': (_zones, world) => {
-    const services = recordedServiceSpecs({ recorded: world.services });
+    const services = committedServiceSpecs({ recorded: world.services });
     const { digest } = serializeServicesSpec(services);
     world.sent = { ...world.sent, [digest]: services };
     return digest;
   },
   'services.store': ({ text }, world) => {
-    const services = JSON.parse(text) as ReturnType<typeof recordedServiceSpecs>;
+    const services = JSON.parse(text) as ReturnType<typeof committedServiceSpecs>;
     world.sent = { ...world.sent, [serializeServicesSpec(services).digest]: services };
   },
   'services.names': ({ services }, world) => [

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { instanceWeights } from '../../domain/discovery/traffic.ts';
 import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
-import { restoredServiceRecord } from '../../domain/services/state/restored.ts';
+import { restoredServiceRecord, splitForCommittedVersion } from '../../domain/services/state/restored.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -51,4 +52,18 @@ test('a record that is newer than the restored pods gets their spec and secret v
     },
   );
   assert.deepEqual([restored.version, secretsOf(restored)[0].version], [good.version, 'v0']);
+});
+
+test('after a restore, only the instances of the committed version get traffic', () => {
+  const generations = [...good.generations, { ...bad.generations[0], generation: 2, first: 4 }];
+  const routed = (recorded) => {
+    const restored = restoredServiceRecord(
+      { workers: [] },
+      { service: 'web', generations, recorded, revisions: [] },
+    );
+    return [...instanceWeights([1, 2, 3, 4, 5, 6], splitForCommittedVersion(restored)).keys()];
+  };
+  assert.deepEqual(routed({ ...bad, committed: { spec: good.spec, version: good.version } }), [1, 2, 3]);
+  // The roll was committed between the snapshot and the copy of the record.
+  assert.deepEqual(routed(bad), [4, 5, 6]);
 });

@@ -37,7 +37,10 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
       store: { bucket: BUCKET },
       environment: { name: 'prod', domain: 'prod.example.com' },
     };
-    sources = { context } as RequestDependencies;
+    sources = {
+      context,
+      temporal: () => Promise.reject(new Error('no Temporal server')),
+    } as RequestDependencies;
     const web = recordedService('web', { num_instances: 2, service_credentials: [{ name: 'web' }] });
     const [credential = assert.fail()] = web.spec.service_credentials;
     const spec = { ...web.spec, service_credentials: [{ ...credential, extra_san }] };

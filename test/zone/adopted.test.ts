@@ -52,9 +52,17 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
     const { lost } = await json<AdoptionPlan>('zone', 'adopt', zone.name, '--plan');
     assert.match(lost[0]?.what ?? '', /^RollingServiceUpdate/);
     await good('zone', 'adopt', zone.name, '--yes');
-    // The record lists all instances of the lost roll, but only its canary runs. The refused restart corrects the record.
-    const refused = await run('service', 'restart', zone.name, 'web', '--yes');
-    assert.match(refused.stderr, /review the plan again \(nothing was created\)/);
+    // The record lists all instances of the lost roll, but only its canary runs. The restart plans from what runs.
+    const { leftovers } = await json<{ leftovers: { command: string }[] }>(
+      'service',
+      'show',
+      zone.name,
+      'web',
+    );
+    assert.deepEqual(
+      leftovers.map(({ command }) => command),
+      [`zonewright service rollback ${zone.name} web`],
+    );
     await restartUntilAsked();
     await good('op', 'decide', ROLL, 'continue');
     await good('op', 'show', ROLL, '--follow');

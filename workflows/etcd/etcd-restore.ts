@@ -44,6 +44,7 @@ import {
   recordRestoredServices,
   RECORDS_FOLLOW,
   recordServicesAfterFailure,
+  routeToCommittedVersions,
 } from './restore-services.ts';
 import { settleRemains, type Remains } from './restore-remains.ts';
 
@@ -155,6 +156,7 @@ async function restoreOnNewDirector(
       const id = requireOutput(refs, instanceStep(machine.name));
       const restored = { instanceId: id, mark: marker?.mark, seed: discovery.seed, isEtcdUp };
       const health = await verifyRestoredZone(operation, input, plan, restored);
+      await routeToCommittedVersions(operation, { bucket: input.bucket, zone, backup: plan.backup });
       await discovery.resumeRouting();
       return { ...health, instanceId: id };
     },

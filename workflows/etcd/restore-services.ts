@@ -3,16 +3,55 @@ import { patched } from '@temporalio/workflow';
 import type { BackupName } from '../../activities/cloud/store/backups.ts';
 import { chunksOf } from '../../domain/pagination.ts';
 import { generationsOf, type RecordedService } from '../../domain/services/state/record.ts';
+import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
+import type { PlannedStep } from '../../domain/plan.ts';
+import { committedVersionOf } from '../../domain/services/state/committed.ts';
+import { splitForCommittedVersion } from '../../domain/services/state/restored.ts';
 import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
-import { readRecordedServices } from '../manifest/services.ts';
+import { readRecordedServices, readServicesInBatches } from '../manifest/services.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
 
 /** Patch id. Older runs leave the records as they were before the restore. */
 export const RECORDS_FOLLOW = 'restore-updates-services';
 
 const BATCH = 10;
 const recordedBy = new WeakSet<Operation>();
+
+/** Patch id. In older runs, a rejected version gets traffic until its roll is ended. */
+const SPLITS_FIRST = 'restore-splits-traffic';
+
+/**
+ * A backup holds the pods of an unfinished roll, but not its traffic split. Call this before the routers load the new
+ * discovery etcd. There is no undo, because rolling back the restore discards that etcd.
+ */
+export async function routeToCommittedVersions(operation: Operation, source: BackupName): Promise<void> {
+  if (!patched(SPLITS_FIRST)) return;
+  const { zone } = source;
+  const names = await operation.read['recovery.serviceNames'](source, 'listing the services of the backup');
+  const found = await readServicesInBatches(names, (services) =>
+    operation.read['services.look']({ services }, 'describing the restored services', zone),
+  );
+  for (const [service, { generations, known }] of Object.entries(found)) {
+    if (generations.length < 2 || !known?.includes(SPLITS_TRAFFIC)) continue;
+    const { [service]: recorded } = await operation.read['recovery.serviceRecords'](
+      { ...source, running: { [service]: generationsOf(generations) } },
+      `reading ${service} from the backup`,
+    );
+    const split = recorded && splitForCommittedVersion(recorded);
+    if (!split) continue;
+    const step: PlannedStep = {
+      step: `services/${service}/traffic`,
+      kind: 'service-traffic',
+      name: `${zone}-${service}`,
+      summary: `routing ${service} to its last committed version`,
+      plan: { service, ...split },
+      shared: true,
+    };
+    await applyPlan(operation, [step]);
+  }
+}
 
 /** Has no undo. Returns the services that were being rolled when the backup was taken. */
 export async function recordRestoredServices(operation: Operation, source: BackupName): Promise<string[]> {
@@ -93,13 +132,13 @@ export async function endInterruptedRolls(
   services: readonly string[],
 ): Promise<void> {
   const recorded = await readRecordedServices(operation, { bucket, zone }, services);
-  for (const [service, { spec }] of Object.entries(recorded))
+  for (const [service, one] of Object.entries(recorded))
     await operation.skippable(`returning ${service} to one version`, () =>
       runChildOperation(operation, {
         type: 'RollingServiceUpdate',
         id: `restore-service-${service}-${zone}`,
         what: `return ${service} to its last committed version`,
-        input: { zone, bucket, service, spec, options: { rollback: true } },
+        input: { zone, bucket, service, spec: committedVersionOf(one).spec, options: { rollback: true } },
       }),
     );
 }

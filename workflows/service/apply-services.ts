@@ -15,7 +15,7 @@ import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.
 import { extractInlineServicesSpec } from '../../domain/compat/deprecated-inputs.ts';
 import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
-import { type Generation, generationsOf } from '../../domain/services/state/record.ts';
+import { type Generation, generationsOf, runningServiceOf } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -28,11 +28,7 @@ import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilServiceInstancesStopped } from './instances.ts';
 import { rollService, type RollResult } from './roll.ts';
-import {
-  syncRecordWithRunningServices,
-  withoutInstanceStatus,
-  assertNoAutoscalers,
-} from './rolling-service-update.ts';
+import { syncRecordWithRunningServices, assertNoAutoscalers } from './rolling-service-update.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
 import { deliverAndValidateManifests } from './manifests.ts';
 
@@ -118,7 +114,7 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
     Object.fromEntries(held),
   );
   const current = Object.fromEntries(
-    Object.entries(running).map(([name, found]) => [name, withoutInstanceStatus(found)]),
+    Object.entries(running).map(([name, found]) => [name, runningServiceOf(found)]),
   );
   const outline = await storePlanAndReturnSummary(operation, 'ApplyServices', { ...input, running: current });
   await obtainPlanApproval(operation, outline.hash, `change services of ${zone}`);

@@ -8,6 +8,7 @@ import {
   type Generation,
   type RecordedService,
 } from '../../domain/services/state/record.ts';
+import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
@@ -17,7 +18,14 @@ import { SHORT_ACTIVITY_OPTIONS, STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime
 
 type ServiceDetails = Pick<
   RecordedService,
-  'spec' | 'version' | 'definition' | 'placement' | 'formerCredentials' | 'formerSecrets' | 'formerBundle'
+  | 'spec'
+  | 'version'
+  | 'committed'
+  | 'definition'
+  | 'placement'
+  | 'formerCredentials'
+  | 'formerSecrets'
+  | 'formerBundle'
 >;
 
 /** Keeps the zone's `services.json` up to date during a change, and corrects it after a rollback. */
@@ -70,6 +78,7 @@ export function createServicesRecorder(
     const before = recorded[plan.service];
     return {
       ...detailsOfNext(plan),
+      committed: before && before.committed !== null ? committedVersionOf(before) : null,
       formerCredentials: before ? credentialsOf(before) : [],
       formerSecrets: before ? secretsOf(before) : [],
       formerBundle: before?.formerBundle ?? before?.spec.from?.bundle,
@@ -121,6 +130,7 @@ const detailsOfNext = ({ spec, next, definition, placement }: Settled): ServiceD
 const storedFields = ({
   spec,
   version,
+  committed,
   definition,
   placement,
   formerCredentials = [],
@@ -131,6 +141,7 @@ const storedFields = ({
   spec,
   version,
   definition,
+  ...(committed === undefined ? {} : { committed }),
   ...(placement === undefined ? {} : { placement }),
   ...(formerCredentials.length === 0 ? {} : { formerCredentials }),
   ...(formerSecrets.length === 0 ? {} : { formerSecrets }),

@@ -20,19 +20,19 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { operations } from '../../domain/operations.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { isRoll, queuedChangeHash } from '../../domain/services/plan/change.ts';
+import { isRoll, queuedChangeHash, specOfQueuedChange } from '../../domain/services/plan/change.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import {
-  generationsOf,
+  correctedRecord,
+  runningServiceOf,
   type RecordedService,
-  type RunningService,
 } from '../../domain/services/state/record.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { updateServiceInPlace } from './adjust.ts';
-import { createServicesRecorder, type ServiceEntry, type ServicesRecorder } from './record.ts';
+import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
 import { deliverAndValidateManifests, involvesManifests } from './manifests.ts';
 
@@ -49,10 +49,15 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     assertNoAutoscalers(service, found);
     const recorder = createServicesRecorder(operation, input, zoneState.recorded);
     await syncRecordWithRunningServices(recorder, zoneState.recorded, { [service]: found });
-    const running = withoutInstanceStatus(found);
+    const running = runningServiceOf(found);
+    const recorded = zoneState.recorded[service];
+    const spec = specOfQueuedChange(input, recorded);
     const [current, ...others] = running.generations;
     const isUpToDate =
-      others.length === 0 && !input.restart && isEqualJson(zoneState.recorded[service]?.spec, input.spec);
+      others.length === 0 &&
+      !input.restart &&
+      recorded?.committed === undefined &&
+      isEqualJson(recorded?.spec, spec);
     // Nothing to do if the previous queued roll was rolled back to exactly the spec that this roll requests.
     if (input.queued && current && isUpToDate)
       return {
@@ -62,7 +67,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
         stopped: '',
         cut: [],
       };
-    const plan = await makePlan(operation, 'RollingServiceUpdate', { ...input, running });
+    const plan = await makePlan(operation, 'RollingServiceUpdate', { ...input, spec, running });
     await obtainPlanApproval(operation, plan.hash, what);
     if (involvesManifests(plan)) await deliverAndValidateManifests(operation, plan);
     return isRoll(plan)
@@ -70,21 +75,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
       : updateServiceInPlace(operation, plan, found, recorder);
   });
 
-/** The service's generations and definition, without the health of its instances. */
-export const withoutInstanceStatus = ({
-  generations,
-  definition,
-  known = [],
-}: ServiceDescription): RunningService => ({
-  generations: generationsOf(generations),
-  definition,
-  known,
-});
-
-/**
- * Updates the zone's `services.json` to match the running services. A plan made from an outdated record is refused, so
- * this lets the user's next plan succeed.
- */
+/** Updates the zone's `services.json` to match the running services. A client makes the same correction for its plan. */
 export async function syncRecordWithRunningServices(
   recorder: ServicesRecorder,
   recorded: Readonly<Record<string, RecordedService>>,
@@ -92,20 +83,10 @@ export async function syncRecordWithRunningServices(
 ): Promise<void> {
   const wrong = Object.entries(running).flatMap(([service, found]) => {
     const known = recorded[service];
-    const right = known && correctionOf(known, found);
-    return right === undefined ? [] : [[service, right] as const];
+    const right = known && correctedRecord(known, found);
+    return right === undefined || right === known ? [] : [[service, right] as const];
   });
   if (wrong.length > 0) await recorder.note(Object.fromEntries(wrong));
-}
-
-/** Returns a service's corrected record entry: `undefined` if it is already right, `null` if the service is gone. */
-function correctionOf(recorded: RecordedService, found: ServiceDescription): ServiceEntry | null | undefined {
-  const { definition } = found;
-  const generations = generationsOf(found.generations);
-  if (isEqualJson(generations, recorded.generations) && isEqualJson(definition, recorded.definition))
-    return undefined;
-  if (generations.length === 0) return null;
-  return { ...recorded, definition: definition ?? recorded.definition, generations };
 }
 
 /** Throws if a HorizontalPodAutoscaler targets the service, because it would change the instance count during a roll. */

@@ -13,7 +13,13 @@ import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/
 import { manifestKey } from '../../../domain/zone/state/manifest.ts';
 import { readManifestOrThrow } from './manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
-import { revisionsSchema, type Revisions } from '../../../domain/services/state/revisions.ts';
+import { withCommittedVersions } from '../../../domain/services/state/committed.ts';
+import {
+  currentRevisions,
+  revisionsKey,
+  revisionsSchema,
+  type Revisions,
+} from '../../../domain/services/state/revisions.ts';
 
 export interface ZoneServicesLocation {
   readonly bucket: string;
@@ -48,8 +54,15 @@ export async function readActiveZoneState(
   signal: AbortSignal,
 ): Promise<ZoneState> {
   const { manifest, stored } = await readZoneServices(s3, name, signal);
-  if (manifest.state === 'active') return zoneStateOf(manifest, stored?.record);
-  throw new ZonewrightError('Conflict', `Cannot change services of "${name.zone}": it is ${manifest.state}`);
+  if (manifest.state !== 'active')
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot change services of "${name.zone}": it is ${manifest.state}`,
+    );
+  return withCommittedVersions(zoneStateOf(manifest, stored?.record), async (service) => {
+    const location = { bucket: name.bucket, key: revisionsKey(name.zone, service) };
+    return currentRevisions(manifest.createdAt, (await readServiceRevisions(s3, location, signal)).stored);
+  });
 }
 
 /** Reads the desired services that a client uploaded. `services` is the digest of the document. */

@@ -9,6 +9,8 @@ import type { ServiceObjects } from '../../../domain/resources/service-objects.t
 /** An autoscaler has no switch, but does nothing while its target does not exist. */
 const PAUSED = '-paused-for-a-roll';
 
+export const isPausedTarget = (name: string): boolean => name.endsWith(PAUSED);
+
 export async function setAutoscalerPaused(
   objects: AppliedObjects,
   from: ServiceObjects | undefined,

@@ -6,6 +6,7 @@ import type { ExitCode } from '../../../connections/errors.ts';
 import { displayedSpecDifferences } from '../../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
+import { committedVersionOf } from '../../../domain/services/state/committed.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
@@ -112,12 +113,15 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
   );
 }
 
+const imagesOf = (spec: RecordedService['spec']): string[] =>
+  (spec.from?.template.spec ?? spec).containers.map(({ image }) => image);
+
 const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService) => ({
   zone,
   service,
   instances: recorded.generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
-  version: recorded.version,
-  images: (recorded.spec.from?.template.spec ?? recorded.spec).containers.map(({ image }) => image),
+  version: committedVersionOf(recorded).version,
+  images: imagesOf(committedVersionOf(recorded).spec),
   changedAt: recorded.at,
   operation: recorded.operation,
 });

@@ -11,28 +11,53 @@ import { queryServiceInstances } from '../../../planning/zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import type { Output } from '../../terminal/output.ts';
 import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.ts';
+import { committedVersionOf } from '../../../domain/services/state/committed.ts';
+import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/services/state/leftovers.ts';
+import { findServiceLeftovers } from '../../services/leftovers.ts';
 import { isStandInNumber } from '../../../domain/discovery/traffic.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
   const { recorded: all, zone, domain } = state;
-  const recorded = requireService(all, service, zone);
+  const stored = requireService(all, service, zone);
+  const { committed, ...recorded } = { ...stored, ...committedVersionOf(stored) };
+  const attempted =
+    committed === undefined ? {} : { attempted: { spec: stored.spec, version: stored.version } };
   const urls = serviceUrls(service, recorded.definition, state);
-  const instances = await instancesOf(output, zone, service);
+  const [instances, leftovers = []] = await liveStateOf(output, zone, service, stored);
   output.result(
-    { format: 'service/1', zone, service, ...recorded, urls, instances: instances ?? null },
-    serviceText({ service, domain, recorded, urls, instances }),
+    {
+      format: 'service/1',
+      zone,
+      service,
+      ...recorded,
+      ...attempted,
+      urls,
+      instances: instances ?? null,
+      leftovers,
+    },
+    serviceText({ service, domain, recorded, urls, instances, leftovers }),
   );
 }
 
-/** Queries a service's instances. Returns undefined if the zone is unreachable, so the definition can still be shown. */
-async function instancesOf(output: Output, zone: string, service: string) {
+/** Queries a service's instances and leftovers. Returns neither if the zone is unreachable, so the definition can still be shown. */
+async function liveStateOf(
+  output: Output,
+  zone: string,
+  service: string,
+  recorded: RecordedService,
+): Promise<[instances?: readonly InstanceState[] | undefined, leftovers?: ServiceLeftovers[]]> {
   try {
-    return await withTemporal(({ client }) => queryServiceInstances(client, zone, service));
+    return await withTemporal((session) =>
+      Promise.all([
+        queryServiceInstances(session.client, zone, service),
+        findServiceLeftovers(session, { zone, recorded: { [service]: recorded } }),
+      ]),
+    );
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     output.progress(error.message);
-    return undefined;
+    return [];
   }
 }
 
@@ -42,15 +67,17 @@ interface ServiceDetails {
   readonly recorded: RecordedService;
   readonly urls: readonly string[];
   readonly instances: readonly InstanceState[] | undefined;
+  readonly leftovers: readonly ServiceLeftovers[];
 }
 
-function serviceText({ service, domain, recorded, urls, instances }: ServiceDetails): string {
+function serviceText({ service, domain, recorded, urls, instances, leftovers }: ServiceDetails): string {
   const { generations, version, operation, at, spec, definition } = recorded;
   const known = generations.map((one) => formatServiceInstanceRange(service, one)).join(' and ');
   return [
     `${service} of ${domain}: ${known}, version ${version}`,
     `URLs       ${urls.length > 0 ? urls.join('\n           ') : 'none (internal only)'}`,
     `changed    ${at} by ${operation}`,
+    ...leftovers.map((one) => `warning    ${formatServiceLeftovers(one)}`),
     '',
     instances === undefined
       ? "Service instance status is unknown: the zone's Temporal worker is not responding"

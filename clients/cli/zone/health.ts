@@ -46,15 +46,18 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { secretsEncryptionWarnings } = await import('../../../domain/zone/operations/encrypt-secrets.ts');
   const { rotationWarnings } = await import('../../../domain/pki/rotation.ts');
   const { readBackupWarnings } = await import('../../schedules/backup-warnings.ts');
+  const { readServiceLeftovers } = await import('../../services/leftovers.ts');
+  const { formatServiceLeftovers } = await import('../../../domain/services/state/leftovers.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
     const manifest = await findActiveZone(name, context);
     const { zone, domain } = manifest;
-    const [found, releases, certificates, backupWarnings] = await Promise.all([
+    const [found, releases, certificates, backupWarnings, leftovers] = await Promise.all([
       queryZoneHealth(client, manifest),
       tryListMachineSoftwareVersions(context, manifest, new BestEffortReader()),
       readZoneCertificates(context, manifest),
       readBackupWarnings(client, context, manifest),
+      readServiceLeftovers({ client, context }, manifest),
     ]);
     const expired = expiryProblems(certificates, 'expired');
     if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
@@ -62,6 +65,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
     const warnings = [
       ...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)),
       ...backupWarnings,
+      ...leftovers.map(formatServiceLeftovers),
       ...secretsEncryptionWarnings(manifest),
       ...rotationWarnings(manifest),
     ];
@@ -86,6 +90,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
         ...(etcd && { etcd }),
         ...(releases && { releases }),
         certificates,
+        leftovers,
         warnings,
       },
       text,

@@ -13,7 +13,7 @@ import { specDifferenceLines } from './difference.ts';
 import { routingClaimsByService, assertNamesAndPortsFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
 import { pendingEffectsNote, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
-import type { ZoneState } from './zone-state.ts';
+import { committedSpecOf, type ZoneState } from './zone-state.ts';
 import { formatServiceInstanceRange } from '../state/instances.ts';
 import { placementNodesText } from './placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
@@ -139,7 +139,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     changes: Object.fromEntries(
       [...rolls, ...adjustments].map(({ service, spec }) => [
         service,
-        specDifferenceLines(zoneState.recorded[service]?.spec, spec),
+        specDifferenceLines(committedSpecOf(zoneState, service), spec),
       ]),
     ),
   };
@@ -208,7 +208,9 @@ export function formatServicesApplyPlan(plan: ApplyPlan, zoneState: ZoneState): 
   const whereIs = (service: string) =>
     `${service}${placements[service] ? ` (on ${placementNodesText(placements[service])})` : ''}`;
   const lines = [
-    ...[...rolls, ...adjustments].map((one) => serviceChangeText(one, zoneState.recorded[one.service]?.spec)),
+    ...[...rolls, ...adjustments].map((one) =>
+      serviceChangeText(one, committedSpecOf(zoneState, one.service)),
+    ),
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
     ...gone.flatMap(({ service, generations, former }) =>
       prune

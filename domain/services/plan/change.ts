@@ -26,7 +26,13 @@ import {
   formatContainerArgsAndEnv,
 } from '../spec/values.ts';
 import { formatServiceInstanceRange } from '../state/instances.ts';
-import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
+import { committedVersionOf } from '../state/committed.ts';
+import {
+  generationsOf,
+  type Generation,
+  type RecordedService,
+  type RunningService,
+} from '../state/record.ts';
 import { assertBorderSupportsService } from './border-support.ts';
 import { displayedSpecDifferences } from './difference.ts';
 import { placementNodesText, placementAfterScaling } from './placement.ts';
@@ -59,19 +65,37 @@ export interface DesiredService {
   readonly spec: ServiceSpec;
   readonly options: RollOptions;
   readonly restart?: boolean;
+  /** For a queued change: its spec if the roll before it commits the spec whose `specHash` is `base`. */
+  readonly ifCommitted?: { readonly base: string; readonly spec: ServiceSpec } | undefined;
 }
+
+export const specHash = (spec: ServiceSpec): string => sha256Hex(canonicalJson(spec));
+
+/** A queued change builds on the roll before it only if that roll was committed. */
+export const specOfQueuedChange = (
+  { spec, ifCommitted }: DesiredService,
+  recorded: RecordedService | undefined,
+): ServiceSpec =>
+  ifCommitted && recorded && ifCommitted.base === specHash(committedVersionOf(recorded).spec)
+    ? ifCommitted.spec
+    : spec;
 
 /** The hash that is approved for a queued roll, whose plan cannot be computed until the roll before it ends. */
 export const queuedChangeHash = (
   zone: string,
-  { service, spec, options, restart = false }: DesiredService,
-): string => sha256Hex(canonicalJson({ queued: { zone, service, spec, options, restart } }));
+  { service, spec, options, restart = false, ifCommitted }: DesiredService,
+): string =>
+  sha256Hex(
+    canonicalJson({ queued: { zone, service, spec, options, restart, ...(ifCommitted && { ifCommitted }) } }),
+  );
 
 export interface ChangeRequest extends RollRequest {
   /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
   readonly known?: readonly string[] | undefined;
   /** Replace the instances even if they already have the right version. */
   readonly restart?: boolean;
+  /** True if an earlier operation has left instances in a state that only a roll ends. */
+  readonly isUnfinished?: boolean;
 }
 
 /**
@@ -95,6 +119,10 @@ export const buildChangeRequest = (
   definedAs: running?.definition,
   known: running?.known,
   specified: zoneState.recorded[desired.service]?.spec,
+  committedVersion: zoneState.recorded[desired.service]?.committed?.version,
+  isUnfinished:
+    zoneState.recorded[desired.service]?.committed !== undefined ||
+    running?.hasDeregisteredInstances === true,
   workers: zoneState.workers,
   placedAt: zoneState.recorded[desired.service]?.placement,
 });
@@ -140,7 +168,8 @@ export function planServiceChange(request: ChangeRequest): ServiceChange | undef
   // Only a roll can take over from an autoscaler, whose count the plan does not know.
   const losesAutoscaler = autoscalerOf(request.specified?.from) && !autoscalerOf(spec.from);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
-  if (only === undefined || others.length > 0 || restart || losesAutoscaler) return planRoll(request);
+  if (only === undefined || others.length > 0 || restart || request.isUnfinished || losesAutoscaler)
+    return planRoll(request);
   const kept = { ...request, asEarlierRelease: request.asEarlierRelease || hasPendingEffects(request) };
   const stays = matchesRunning(only, kept) && (!request.placedAt || placementFor(request, only));
   return stays ? adjustment(kept, only) : planRoll(request);
@@ -263,7 +292,7 @@ function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpe
   return !old.some((one) => matches(one, false) || matches(one, true));
 }
 
-/** Formats a service's planned change for approval. `specified` is the specification that was applied last. */
+/** Formats a service's planned change for approval. It lists the differences from the committed version. */
 export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {

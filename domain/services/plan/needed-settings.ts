@@ -3,6 +3,7 @@ import { InvalidInput, type InputIssue } from '../../errors.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import type { ZoneManifest } from '../../zone/state/manifest.ts';
 import type { ServiceSpec } from '../spec/service.ts';
+import { committedVersionOf } from '../state/committed.ts';
 import type { ZoneState } from './zone-state.ts';
 
 /** A setting of the zone that a service can depend on. */
@@ -62,7 +63,9 @@ export async function assertServicesAllowSettings(
   if (lost.length === 0) return;
   const services = Object.entries((await readZoneState()).recorded);
   const issues = lost.flatMap(({ path, valueOf, isNeededBy, attribute }): InputIssue[] => {
-    const names = services.flatMap(([name, { spec }]) => (isNeededBy(spec) ? [name] : []));
+    const names = services.flatMap(([name, one]) =>
+      [one, committedVersionOf(one)].some(({ spec }) => isNeededBy(spec)) ? [name] : [],
+    );
     const expected = `no change while these services have ${attribute}: ${names.join(', ')}; change or remove them first with "zonewright service apply"`;
     return names.length === 0 ? [] : [{ path, value: valueOf(after), expected }];
   });

@@ -71,6 +71,8 @@ export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
   readonly options: RollOptions;
   /** The specification that was applied last, if it is known. */
   readonly specified?: ServiceSpec | undefined;
+  /** The last committed version, if an unfinished roll has started another. */
+  readonly committedVersion?: string | undefined;
   /** True if the zone has a services CA, which services with credentials need. */
   readonly hasServicesAuthority?: boolean | undefined;
   /** True if the zone has its own Prometheus, which metric gates use by default. */
@@ -155,11 +157,21 @@ export function planRoll(request: RollRequest): RollPlan {
     definition: routingDefinitionWithFqdns(service, specInEffect(request), request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
-    ...rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old }),
+    ...rolloutSettingsOf({
+      service,
+      strategy: spec.strategy,
+      options,
+      count,
+      old: inStopOrder(old, request),
+    }),
     options,
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
+
+/** A roll with limited surge stops a rejected version before the committed one, which has the traffic. */
+const inStopOrder = (old: readonly Generation[], { committedVersion }: RollRequest): Generation[] =>
+  old.toSorted((a, b) => Number(a.version === committedVersion) - Number(b.version === committedVersion));
 
 /** Fits a roll to the instances that an autoscaler has left. If one will scale the new version, that starts with as many. */
 export function resizeRoll(plan: RollPlan, running: readonly Generation[]): RollPlan {

@@ -6,6 +6,8 @@ import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
 import { nodeAcceptsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
 import type { WorkerNode } from './placement.ts';
 import { emptyServicesRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
+import { committedVersionOf } from '../state/committed.ts';
+import type { ServiceSpec } from '../spec/service.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 import { isDedicatedNode } from '../../machines/taints.ts';
 
@@ -59,9 +61,17 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
   };
 }
 
-/** The specifications of a zone's services, as last applied. */
-export const recordedServiceSpecs = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
-  Object.fromEntries(Object.entries(recorded).map(([service, { spec }]) => [service, spec]));
+/** The specifications of a zone's services, as last committed. */
+export const committedServiceSpecs = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
+  Object.fromEntries(
+    Object.entries(recorded).map(([service, one]) => [service, committedVersionOf(one).spec]),
+  );
+
+/** The committed specification of one service, if the zone has that service. */
+export const committedSpecOf = (
+  { recorded }: Pick<ZoneState, 'recorded'>,
+  service: string,
+): ServiceSpec | undefined => recorded[service] && committedVersionOf(recorded[service]).spec;
 
 /** Returns the worker node that a manifest entry admits to the cluster, or an empty list for any other entry. */
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {

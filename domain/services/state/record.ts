@@ -28,12 +28,32 @@ export interface RunningService {
   readonly definition?: ServiceDefinition | undefined;
   /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
   readonly known?: readonly string[] | undefined;
+  /** Set if a scale-down or a roll has deregistered instances, and has neither stopped them nor been undone. */
+  readonly hasDeregisteredInstances?: true | undefined;
 }
 
+/** Reduces the description of a service to what a plan depends on. */
+export const runningServiceOf = ({
+  generations,
+  definition,
+  known = [],
+  hasDeregisteredInstances,
+}: RunningService): RunningService => ({
+  generations: generationsOf(generations),
+  definition,
+  known,
+  ...(hasDeregisteredInstances && { hasDeregisteredInstances }),
+});
+
+const serviceVersionSchema = z.object({ spec: serviceSchema, version: z.string() });
+export type ServiceVersion = z.output<typeof serviceVersionSchema>;
+
 const recordedSchema = z.object({
-  /** The specification that was applied last. */
+  /** The specification that was applied last, even by a roll that failed. `committedVersionOf` returns the wanted one. */
   spec: serviceSchema,
   version: z.string(),
+  /** Present from the start of a roll until its commit or undo: the version before it, or null for a new service. */
+  committed: serviceVersionSchema.nullable().optional(),
   definition: definitionSchema,
   /** The nodes that the service is assigned to. Absent if an earlier release left that to the Kubernetes scheduler. */
   placement: placementSchema.optional(),
@@ -48,6 +68,19 @@ const recordedSchema = z.object({
   at: z.iso.datetime(),
 });
 export type RecordedService = z.output<typeof recordedSchema>;
+
+/** Returns the record itself if it matches what runs, and `null` if the service is gone. */
+export function correctedRecord(
+  recorded: RecordedService,
+  found: Pick<RunningService, 'generations'> & Partial<Pick<RecordedService, 'definition'>>,
+): RecordedService | null {
+  const { definition } = found;
+  const generations = generationsOf(found.generations);
+  if (isEqualJson(generations, recorded.generations) && isEqualJson(definition, recorded.definition))
+    return recorded;
+  if (generations.length === 0) return null;
+  return { ...recorded, definition: definition ?? recorded.definition, generations };
+}
 
 /** The distinct credentials of all generations that may run, starting with the latest specification's. */
 export const credentialsOf = ({

@@ -1,5 +1,5 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import type { ZoneState } from '../plan/zone-state.ts';
+import { committedSpecOf, type ZoneState } from '../plan/zone-state.ts';
 import type { OAuth2Client } from '../spec/oauth2.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
@@ -22,7 +22,9 @@ function registered(
   service: string,
   client: OAuth2Client,
 ): OAuth2Client {
-  const existing = recorded[service]?.spec.oauth2_clients ?? [];
+  const existing = [committedSpecOf({ recorded }, service), recorded[service]?.spec].flatMap(
+    (spec) => spec?.oauth2_clients ?? [],
+  );
   const same = existing.find((one) => declared(one) === declared(client))?.version;
   const place = { zone, zoneCreatedAt, recordedAt, service, client: declared(client) };
   return { ...client, version: same ?? sha256Hex(canonicalJson(place)).slice(0, 12) };

@@ -4,43 +4,14 @@ import { ClientError } from '../../../connections/errors.ts';
 import { isRoll, type ServiceChange } from '../../../domain/services/plan/change.ts';
 import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
-import type { LookAtPodTemplates, LookAtGenerations } from '../../../workflows/index.ts';
+import type { LookAtPodTemplates } from '../../../workflows/index.ts';
 import type { RequestDependencies } from '../../sources.ts';
 import { runQueryWorkflow } from '../../zones/inspect.ts';
 import { listManifestsToFindZone } from '../../zones/manifests.ts';
 import { findMachineReleaseVersions } from '../../zones/releases.ts';
-import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
-import type { ServicesSpec } from '../../../domain/services/spec/spec.ts';
-import type { ApplyRequest } from '../../../domain/services/plan/apply.ts';
-import type { RunningService } from '../../../domain/services/state/record.ts';
 
 /** The first release whose machines register and roll pods from manifests. */
 const SINCE = '0.4.0';
-
-/** The state to plan from, without the recorded services from manifests that were deleted, as with their namespace. */
-export async function withoutDeletedServices(
-  { temporal }: RequestDependencies,
-  state: ZoneState,
-  wanted: ServicesSpec,
-): Promise<Pick<ApplyRequest, 'ground' | 'running'>> {
-  const services = Object.keys(wanted).filter((service) => wanted[service]?.from);
-  const found =
-    services.length === 0
-      ? {}
-      : await runQueryWorkflow<Awaited<ReturnType<typeof LookAtGenerations>>>(
-          await temporal(),
-          'LookAtGenerations',
-          { zone: state.zone, services },
-        );
-  const recorded = { ...state.recorded };
-  const running: Record<string, RunningService> = { ...recorded };
-  for (const [service, { generations, definition }] of Object.entries(found ?? {})) {
-    if (generations.length > 0) continue;
-    delete recorded[service];
-    running[service] = { generations, definition };
-  }
-  return { ground: { ...state, recorded }, running };
-}
 
 /** Returns notes for the plan. @throws {ClientError} if a machine is too old, or the API server refuses a pod template */
 export async function checkManifestsInZone(
