@@ -59,20 +59,26 @@ export async function countRestartableInstances(
   return range.count - absent.length;
 }
 
-/** Has the StatefulSet start again the instances that are on a dead node, although they still look healthy. */
-export async function replaceInstancesOnDeadNodes(
+/**
+ * Has the StatefulSet start again the instances that are on a dead node, even if they still look healthy.
+ *
+ * @param alsoUnhealthy also those that are down. Each is replaced only once, however often the activity is retried.
+ */
+export async function replaceFailedInstances(
   cluster: KubernetesClients,
   range: ServiceInstanceRange,
   lost: readonly string[],
+  alsoUnhealthy: boolean,
 ): Promise<void> {
-  if (lost.length === 0) return;
+  if (lost.length === 0 && !alsoUnhealthy) return;
+  // Kubernetes rounds a creation time down to the second.
+  const before = Context.current().info.scheduledTimestampMs - 1_000;
   const pods = await listInstancePods(cluster, range.service, range.generation);
-  for (const { name, namespace, uid } of pods.filter((pod) => isIn(range, pod) && lost.includes(pod.node)))
-    await undefinedIf404(
-      cluster.core.deleteNamespacedPod({
-        name,
-        namespace,
-        body: { gracePeriodSeconds: 0, preconditions: { uid } },
-      }),
-    );
+  for (const pod of pods.filter((one) => isIn(range, one))) {
+    const { name, namespace, uid, node } = pod;
+    const isDown = !pod.isUp && !pod.isLeaving && pod.createdAt < before;
+    if (!lost.includes(node) && !(alsoUnhealthy && isDown)) continue;
+    const body = { preconditions: { uid }, ...(lost.includes(node) && { gracePeriodSeconds: 0 }) };
+    await undefinedIf404(cluster.core.deleteNamespacedPod({ name, namespace, body }));
+  }
 }

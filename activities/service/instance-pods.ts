@@ -26,6 +26,8 @@ export interface InstancePod extends PodName {
   readonly labels: Readonly<Record<string, string>>;
   readonly node: string;
   readonly ip: string;
+  /** In epoch milliseconds. */
+  readonly createdAt: number;
   readonly isLeaving: boolean;
   readonly isWithdrawn: boolean;
   /** True if its containers are running and ready. */
@@ -212,6 +214,7 @@ function podOf({ metadata, spec, status }: V1Pod): InstancePod {
     labels,
     node: spec?.nodeName ?? '',
     ip: status?.podIP ?? '',
+    createdAt: new Date(metadata?.creationTimestamp ?? 0).getTime(),
     isLeaving: metadata?.deletionTimestamp !== undefined,
     isWithdrawn: metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
     isUp,

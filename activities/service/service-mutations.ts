@@ -21,7 +21,7 @@ import {
   clearUndoAnnotations,
 } from './stateful-sets.ts';
 import { changeTrafficSplit, trafficMutations } from './traffic.ts';
-import { dispensableInstances, replaceInstancesOnDeadNodes } from './absent-instances.ts';
+import { dispensableInstances, replaceFailedInstances } from './absent-instances.ts';
 import { deleteStrandedPods, lostNodes } from './dead-machines.ts';
 import { stopSurplusStandIns } from './stop-stand-ins.ts';
 
@@ -29,6 +29,8 @@ interface Growth extends ServiceInstanceRange {
   readonly health: HealthCheck;
   /** Do not wait for instances that have no node because one is dead. Borders of 0.4.0 and earlier ignore this. */
   readonly despiteDeadNodes?: boolean;
+  /** First replace the instances that are down. Those borders ignore this too, and only wait. */
+  readonly replacesUnhealthy?: boolean;
 }
 
 /** How many instances were not waited for, if any. */
@@ -43,7 +45,7 @@ export const serviceMutations = (access: ServicesAccess) => {
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
-      async ({ health, despiteDeadNodes, ...instances }: Growth): Promise<Grown> => {
+      async ({ health, despiteDeadNodes, replacesUnhealthy, ...instances }: Growth): Promise<Grown> => {
         const { service, generation, first, count } = instances;
         const set = await readStatefulSet(cluster(), service, generation);
         if (!set)
@@ -56,7 +58,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         const api = cluster();
         await deleteStrandedPods(api, instances);
         const lost = await lostNodes(api);
-        await replaceInstancesOnDeadNodes(api, instances, lost);
+        await replaceFailedInstances(api, instances, lost, replacesUnhealthy === true);
         return retryCheckOnPodChanges(access, instances, async (pods, isLast) => {
           const without = despiteDeadNodes ? dispensableInstances(instances, pods, lost) : [];
           await requireHealthyServiceInstances(api, instances, pods, health, isLast, without);

@@ -479,6 +479,28 @@ suite('services on a real API server and etcd', () => {
       assert.deepEqual(await start(true), { absent: 1 });
     }));
 
+  test('replaces an unhealthy instance on request, but not its replacement', async () => {
+    await generations().create({ owner: uniqueOwner('services/ill/g1'), plan: planOf('ill', 1, 1) });
+    await createPods('ill', 1, [1]);
+    await createPods('ill', 1, [2, 3], false);
+    await sleep(1_100);
+    const staying = {
+      service: 'ill',
+      generation: 1,
+      first: 1,
+      count: 2,
+      health: UNPROBED,
+      replacesUnhealthy: true,
+    };
+    const began = Date.now();
+    const repair = () => inActivity(() => mutations()['service.grow'](staying), { age: Date.now() - began });
+    await assert.rejects(repair(), { type: 'NotYet' });
+    assert.deepEqual(await podNumbers('ill'), [1, 3]);
+    await createPods('ill', 1, [2], false);
+    await assert.rejects(repair(), { type: 'NotYet' });
+    assert.deepEqual(await podNumbers('ill'), [1, 2, 3]);
+  });
+
   test('reports the traces of an unfinished change, and a commit deletes a generation without instances', async () => {
     for (const generation of [1, 2])
       await generations().create({

@@ -231,6 +231,53 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
   ),
 ]);
 
+/** Of web@1…3, only these work. */
+const degraded = (...working: number[]) => ({
+  'service.look': look(working.length),
+  'service.instances': [1, 2, 3].map((number) => {
+    const works = working.includes(number);
+    return { instance: number, generation: 1, healthy: works, routed: works };
+  }),
+});
+const SCALE_DOWN = [
+  'service-withdrawal.create services/web/g1/withdrawal',
+  'service-shrink.create services/web/g1/stop',
+  'service.settle',
+  'services.note',
+];
+
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...scaled(2) } }, [
+  {
+    when: 'it scales down, and first replaces an unhealthy instance that stays',
+    answers: {
+      ...degraded(1, 3),
+      'service.grow': ({ first, count, replacesUnhealthy }) =>
+        first === 1 && count === 2 && replacesUnhealthy ? DEFAULT_REPLY : fails('GateFailed'),
+      'service-withdrawal.create': ({ plan }) => (plan.keep === 2 ? DEFAULT_REPLY : fails('GateFailed')),
+    },
+    then: 'done',
+    changes: ['service.grow', ...SCALE_DOWN],
+  },
+  {
+    when: 'it scales down, and an instance that stays does not recover',
+    answers: { ...degraded(1, 3), 'service.grow': fails('NotYet') },
+    asks: { 'failure-1': NO_ANSWER },
+    then: 'GaveUp',
+    message: /web@1…2 to be healthy before web@3 can stop/,
+    check: ({ cloud }) =>
+      assert.deepEqual(
+        [...new Set(cloud.changes)].filter((call) => SCALE_DOWN.slice(0, 2).includes(call)),
+        [],
+      ),
+  },
+  {
+    when: 'it scales down, and stops only an unhealthy instance',
+    answers: degraded(1),
+    then: 'done',
+    changes: SCALE_DOWN,
+  },
+]);
+
 /** One canary instance and a metric gate. */
 const cautious = {
   canary: { instances: 1 },

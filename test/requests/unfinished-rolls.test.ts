@@ -146,7 +146,7 @@ test('leftovers name the command that ends them, unless their operation is still
   const holder = {
     operation,
     workflowId,
-    runId: RUN,
+    firstRunId: RUN,
     type: 'RollingServiceUpdate',
     services: ['web'],
     actor: 'ada',

@@ -138,7 +138,14 @@ export async function endInterruptedRolls(
         type: 'RollingServiceUpdate',
         id: `restore-service-${service}-${zone}`,
         what: `return ${service} to its last committed version`,
-        input: { zone, bucket, service, spec: committedVersionOf(one).spec, options: { rollback: true } },
+        input: {
+          zone,
+          bucket,
+          service,
+          spec: committedVersionOf(one).spec,
+          restart: true,
+          options: { rollback: true },
+        },
       }),
     );
 }

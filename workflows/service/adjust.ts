@@ -5,21 +5,34 @@ import {
   removedInstances,
   type InPlaceServiceChange,
 } from '../../domain/services/plan/change.ts';
-import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
+import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
-import { startServiceInstancesInBatches, drainAndStopServiceInstances } from './instances.ts';
+import {
+  startServiceInstancesInBatches,
+  drainAndStopServiceInstances,
+  registeredCount,
+  type Found,
+} from './instances.ts';
 import type { RollResult } from './roll.ts';
 import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
 import { STRICT_SOAK } from '../manifest/instance-history.ts';
 import { soakSecondsOf } from '../../domain/services/plan/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
-import { waitUntilInstancesRegistered, waitUntilRoutersLoadDefinition } from './waits.ts';
+import {
+  serviceWaitOptions,
+  undoDeadlineMs,
+  waitUntilInstancesRegistered,
+  waitUntilRoutersLoadDefinition,
+} from './waits.ts';
 import { applyServiceObjects, involvesManifests, settleServiceObjects } from './manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
+
+/** Patch id. Older runs stop the highest numbers whatever the health of the others. */
+const KEEPS_HEALTHY = 'scale-down-keeps-healthy';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function updateServiceInPlace(
@@ -28,22 +41,19 @@ export async function updateServiceInPlace(
   described: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
+  operation.undoGiveUpMs = undoDeadlineMs(planned);
   const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
   const plan = autoscalerOf(planned.former) ? withCurrentCount(planned, found) : planned;
-  const { service, runs, count, spec } = plan;
+  const { service, runs, count } = plan;
   const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
-  const serving = found.generations.reduce((sum, one) => sum + one.announced, 0);
   await recorder.beginAdjustment(plan);
-  if (toStart.count > 0) await start(operation, plan, toStart, serving);
+  if (toStart.count > 0) await start(operation, plan, toStart, registeredCount(found.generations));
   if (toStart.count > 0 && patched(STRICT_SOAK)) await soak(operation, plan, toStart, found);
   if (!isEqualJson(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [serviceDefinitionUpdateStep(plan)]);
     await waitUntilRoutersLoadDefinition(operation, plan);
   }
-  const keep = Math.max(0, serving - toStop.count);
-  const going = toStop.count === 0 ? [] : [toStop];
-  const retirement = { going, keep, drainSeconds: spec.drain_seconds, found: found.generations };
-  const cut = going.length === 0 ? [] : await drainAndStopServiceInstances(operation, plan, retirement);
+  const cut = toStop.count === 0 ? [] : await stop(operation, plan, toStop, found.generations);
   await commit(operation, plan, recorder);
   return {
     service,
@@ -77,6 +87,54 @@ async function start(
   await operation.asStep(`announce ${text}`, () =>
     waitUntilInstancesRegistered(operation, plan, { service, ...toStart }, toStart.count),
   );
+}
+
+async function stop(
+  operation: Operation,
+  plan: InPlaceServiceChange,
+  toStop: Generation,
+  described: Found,
+): Promise<readonly string[]> {
+  const isDegraded = registeredCount(described) < plan.runs.count && patched(KEEPS_HEALTHY);
+  const repaired = isDegraded ? await repairInstancesThatStay(operation, plan, toStop) : undefined;
+  const keep = repaired ? plan.count : Math.max(0, registeredCount(described) - toStop.count);
+  const retirement = {
+    going: [toStop],
+    keep,
+    drainSeconds: plan.spec.drain_seconds,
+    found: repaired ?? described,
+  };
+  return drainAndStopServiceInstances(operation, plan, retirement);
+}
+
+/**
+ * A StatefulSet can stop only its highest numbers. If one of those works, every instance that stays must work first, so
+ * the unhealthy ones are replaced. Returns `undefined` if no working instance is to stop.
+ */
+async function repairInstancesThatStay(
+  operation: Operation,
+  plan: InPlaceServiceChange,
+  toStop: Generation,
+): Promise<Found | undefined> {
+  const { zone, service, runs, count, health } = plan;
+  const instances = await operation.read['service.instances'](
+    { service },
+    `describing the instances of ${service}`,
+    zone,
+  );
+  const going = instanceNumbers(toStop);
+  if (!instances.some(({ instance, healthy, routed }) => healthy && routed && going.includes(instance)))
+    return undefined;
+  const staying = { service, generation: runs.generation, first: runs.first, count };
+  const text = formatServiceInstanceRange(service, staying);
+  return operation.asStep(`repair ${text}`, async () => {
+    const what = `${text} to be healthy before ${formatServiceInstanceRange(service, toStop)} can stop`;
+    await operation.waitFor['service.grow'](
+      { ...staying, health, replacesUnhealthy: true },
+      serviceWaitOptions(plan, what),
+    );
+    return (await waitUntilInstancesRegistered(operation, plan, staying, count)).generations;
+  });
 }
 
 async function soak(

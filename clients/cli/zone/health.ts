@@ -52,12 +52,13 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   return withTemporal(async ({ client, context }) => {
     const manifest = await findActiveZone(name, context);
     const { zone, domain } = manifest;
-    const [found, releases, certificates, backupWarnings, leftovers] = await Promise.all([
+    const services = new BestEffortReader();
+    const [found, releases, certificates, backupWarnings, leftovers = []] = await Promise.all([
       queryZoneHealth(client, manifest),
       tryListMachineSoftwareVersions(context, manifest, new BestEffortReader()),
       readZoneCertificates(context, manifest),
       readBackupWarnings(client, context, manifest),
-      readServiceLeftovers({ client, context }, manifest),
+      services.query('services', () => readServiceLeftovers({ client, context }, manifest)),
     ]);
     const expired = expiryProblems(certificates, 'expired');
     if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
@@ -66,6 +67,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)),
       ...backupWarnings,
       ...leftovers.map(formatServiceLeftovers),
+      ...services.unseen.map(({ because }) => `the services were not checked: ${because}`),
       ...secretsEncryptionWarnings(manifest),
       ...rotationWarnings(manifest),
     ];

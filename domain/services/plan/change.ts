@@ -325,6 +325,7 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
     ...(fewer.count > 0
       ? [
           `  stop       ${formatServiceInstanceRange(service, fewer)}, drained for ${spec.drain_seconds} s at most`,
+          '             unhealthy instances that stay are replaced before a healthy one stops',
         ]
       : []),
     ...(placement === undefined ? [] : [`  nodes      ${placementNodesText(placement)}`]),

@@ -15,8 +15,10 @@ export function committedVersionOf(recorded: Recorded): ServiceVersion {
 }
 
 /** True while a roll is open, and after one was kept or terminated. */
-export const hasUnfinishedRoll = ({ committed, generations }: RecordedService): boolean =>
-  committed !== undefined || generations.filter(({ count }) => count > 0).length > 1;
+export function hasUnfinishedRoll({ committed, generations, version }: RecordedService): boolean {
+  const [only, ...others] = generations.filter(({ count }) => count > 0);
+  return committed !== undefined || others.length > 0 || (only !== undefined && only.version !== version);
+}
 
 /** Releases up to 0.4.0 did not record `committed`, so for their unfinished rolls only the revisions can tell. */
 const needsRevisions = ({ committed, generations, version }: RecordedService): boolean =>
