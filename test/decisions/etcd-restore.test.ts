@@ -182,7 +182,8 @@ decisionTable({ type: 'EtcdRestore', world: serving, input: { backup: 'nightly' 
     },
     aborted: 'discovery.loaded',
     then: 'Aborted',
-    left: [BACKUP, 'services/web/traffic'],
+    // The model has one discovery etcd. In a zone, the split goes with the new director.
+    left: ['services/web/traffic'],
     check: ({ cloud }) => {
       assert.deepEqual(cloud.world.of('service-traffic', 'web'), [{ service: 'web', first: 4, percent: 0 }]);
       const split = cloud.calls.indexOf('service-traffic.create services/web/traffic');

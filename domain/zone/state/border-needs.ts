@@ -121,7 +121,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
       'services.look',
       'services.projected',
     ],
-    optional: [...ENCRYPTING_SECRETS, ...ROTATING, 'services.routed'],
+    optional: [...ENCRYPTING_SECRETS, ...ROTATING, 'services.routed', 'service-traffic.create'],
   },
 };
 
