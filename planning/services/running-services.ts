@@ -1,6 +1,6 @@
 /** Asks a zone what its services run. The record in the zone store goes out of date when an operation is terminated. */
 import { WorkflowFailedError, type Client } from '@temporalio/client';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { LookAtGenerations } from '../../workflows/index.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { chunksOf } from '../../domain/pagination.ts';
 import type { ApplyRequest } from '../../domain/services/plan/apply.ts';
@@ -13,7 +13,7 @@ import {
 import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
-type Descriptions = Readonly<Record<string, ServiceDescription>>;
+type Descriptions = Awaited<ReturnType<typeof LookAtGenerations>>;
 
 /** Services per query. */
 const BATCH = 20;
