@@ -50,7 +50,7 @@ test('rewrites the stored plan with its user data, and can be repeated', async (
   const { revisions = [], moves } = await readPlan<'UpdateZone'>(store, operation, signal);
   assert.deepEqual(revisions[revision]?.moves, [{ join: 'worker-0', remove: 'worker-1' }]);
   assert.equal(revisions[revision]?.hash, approved.hash);
-  const { userData } = moves[0]?.join?.steps.find(({ kind }) => kind === 'instance')
-    ?.plan as PlanOf<'instance'>;
+  const launch = moves[0]?.join?.steps.find(({ kind }) => kind === 'instance') ?? assert.fail();
+  const { userData } = launch.plan as PlanOf<'instance'>;
   assert.notEqual(await readTextReferencedByPlan(clients.s3, userData ?? assert.fail(), signal), '');
 });
