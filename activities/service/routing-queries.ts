@@ -14,6 +14,7 @@ import {
   type ServiceRouting,
   isInRouters,
 } from './routing.ts';
+import { requireReached } from './reachability.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
@@ -118,7 +119,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
   };
   return {
     /**
-     * Waits until `atLeast` of these instances are registered at their pod IPs and every router has loaded them.
+     * Waits until `atLeast` of these instances are registered at their pod IPs and every router has reached them.
      * Returns the instance counts of all generations.
      */
     'service.announced': asActivity(
@@ -137,7 +138,13 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
         const result = await routed(
           service,
           ({ hosts, unreached }) => tooFew(numbers.filter((number) => hosts.has(number))) ?? unreached,
-          async ({ hosts }) => {
+          async (routing) => {
+            const { hosts } = routing;
+            requireReached(
+              routing,
+              numbers.filter((number) => hosts.has(number)),
+              atLeast,
+            );
             pods = await listInstancePods(cluster(), service);
             const own = pods.filter(({ number, ip }) => registeredAddressMatchesPodIp(ip, hosts.get(number)));
             const ownNumbers = new Set(own.map(({ number }) => number));
@@ -154,9 +161,16 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       },
     ),
 
-    /** Waits until every router has loaded the service's current definition. */
+    /** Waits until every router has loaded the service's current definition, and reaches an instance with it. */
     'service.reached': asActivity('wait for routers', async ({ service }: { readonly service: string }) =>
-      routed(service, ({ unreached }) => unreached),
+      routed(
+        service,
+        ({ unreached }) => unreached,
+        async (routing) => {
+          requireReached(routing, [...routing.hosts.keys()], 1);
+          return undefined;
+        },
+      ),
     ),
 
     /** Waits until all ready instances of the services are registered and, if `routed` is set, loaded by routers. */

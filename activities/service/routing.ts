@@ -47,6 +47,8 @@ export interface ServiceRouting {
    * are only included if they report: a removed node routes nothing, and a new one starts with current data.
    */
   readonly routers: ReadonlyMap<string, RouterReport | undefined>;
+  /** The keys of `routers` that are worker nodes. */
+  readonly nodeRouters?: ReadonlySet<string>;
   readonly definition: RoutingDefinition | undefined;
   /** Why routers cannot route to the service as defined, or `undefined` if they can. */
   readonly unreached: string | undefined;
@@ -100,6 +102,7 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
         ),
         ...nodeReports,
       ]),
+      nodeRouters: new Set(nodeReports.keys()),
       definition,
       unreached: routeMatchesDefinition(definition, view)
         ? portConflict(service, definition?.hostPort, new Map([...reports, ...nodeReports]))

@@ -17,6 +17,7 @@ import type { ServicesAccess } from './access.ts';
 import type { InstancePod } from './instance-pods.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { probeServiceInstance } from './probe-instance.ts';
+import { failedChecks, failedCheckText, type FailedCheck } from './reachability.ts';
 import { readServiceRouting, type ServiceRouting } from './routing.ts';
 import { connectKubernetesClients, type KubernetesClients } from './stateful-sets.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
@@ -28,6 +29,8 @@ const PROBE_EVERY_MS = 1_000;
 const NODE_SETTLES_MS = 30_000;
 /** Fewer failed health checks in a row are chance, even if the service's own `health.failures` is lower. */
 const MIN_FAILED_PROBES = 3;
+/** Longer than a router needs to check an instance again and report it, as after a short fault of the network. */
+const LOST_BY_ROUTER_MS = 5_000;
 
 /** The range holds the instances that have been healthy. It can be empty. */
 export interface ReleaseWatch extends ServiceInstanceRange {
@@ -53,6 +56,8 @@ interface Progress {
   probedAt: number;
   /** By `idOf`: the health checks that have failed in a row. */
   failing: Record<string, { readonly times: number; readonly because: string }>;
+  /** Since when a router has lost an instance whose node is alive. */
+  lostSince?: number | undefined;
 }
 
 export const soakQueries = (access: ServicesAccess) => ({
@@ -110,13 +115,18 @@ class Soak {
     const routing = await readServiceRouting(this.#access.discovery, service);
     this.#requireFewErrors(routing, false);
     await this.#probe(pods.filter(({ isUp }) => isUp));
-    const disturbance = this.#disturbance(pods, routing);
+    const unreached = failedChecks(
+      routing,
+      pods.filter(({ isUp }) => isUp).map(({ number }) => number),
+    );
+    this.#requireNoneLost(pods, unreached);
+    const disturbance = this.#disturbance(pods, routing, unreached);
     if (disturbance !== undefined) this.#startAgain(disturbance);
     sendHeartbeat(progress);
     const until = progress.since + seconds * 1_000;
-    const isInDoubt = Object.values(progress.failing).some(
-      ({ times, because }) => times > 1 || !isAnswer(because),
-    );
+    const isInDoubt =
+      unreached.length > 0 ||
+      Object.values(progress.failing).some(({ times, because }) => times > 1 || !isAnswer(because));
     if (disturbance === undefined && !isInDoubt && temporalNow() >= until)
       return this.#requireFewErrors(routing, seconds > 0);
     const what = count === 0 ? `the requests of ${service}` : formatServiceInstanceRange(service, watch);
@@ -179,9 +189,27 @@ class Soak {
     }
   }
 
+  /** Fails if a router keeps failing on an instance that it had reached, unless a dead node could explain that. */
+  #requireNoneLost(pods: readonly InstancePod[], unreached: readonly FailedCheck[]): void {
+    const [{ zone, service }, progress] = [this.#watch, this.#progress];
+    const answering = new Set(pods.filter((pod) => !progress.failing[idOf(pod)]).map(({ number }) => number));
+    // The pods of a node that shuts down refuse connections too, but then other instances usually still answer.
+    const lost = unreached.find(
+      ({ wasReached, isRefused, number }) =>
+        wasReached && (answering.has(number) || (isRefused && answering.size === 0)),
+    );
+    progress.lostSince = lost && (progress.lostSince ?? temporalNow());
+    if (lost && temporalNow() - (progress.lostSince ?? 0) >= LOST_BY_ROUTER_MS)
+      throw new ZonewrightError(
+        'GateFailed',
+        `${service}: ${failedCheckText(service, lost)}. Logs: "zonewright service logs ${zone} ${service} --instance ${lost.number}"`,
+      );
+  }
+
   #disturbance(
     pods: readonly InstancePod[],
     { hosts, frozenSince, routers }: ServiceRouting,
+    unreached: readonly FailedCheck[],
   ): string | undefined {
     const { service, errors } = this.#watch;
     const up = new Set(pods.filter(({ isUp }) => isUp).map(({ number }) => number));
@@ -189,6 +217,8 @@ class Soak {
     if (absent !== undefined)
       return `${service}@${absent} was ${up.has(absent) ? 'not registered' : 'evicted or lost its node'}`;
     if (frozenSince !== undefined) return 'the service lost all its registrations in service discovery';
+    const failed = unreached.find(({ failure }) => failure !== undefined);
+    if (failed) return failedCheckText(service, failed);
     const silent =
       errors && [...routers].find(([, report]) => report?.counts?.[errors.countAs] === undefined);
     return silent && `the HAProxy router of ${silent[0]} reported no request counts`;

@@ -13,6 +13,7 @@ import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { requireRoutingNotFrozen } from './guards.ts';
 import { listInstancePods } from './instance-pods.ts';
+import { requireReached } from './reachability.ts';
 import {
   isInRouters,
   outdatedRouters,
@@ -85,7 +86,7 @@ export const serviceTrafficHandler = (
 interface Shift {
   readonly service: string;
   readonly split: TrafficSplit;
-  /** Instances that must be registered before the traffic moves. */
+  /** Instances that every router must have reached before the traffic moves. The way back names none. */
   readonly onto?: Generation;
   /** The new generation, if it also leaves its Kubernetes Services while the traffic is back with the old one. */
   readonly withheld?: number;
@@ -104,7 +105,7 @@ export const trafficMutations = (access: ServicesAccess) => ({
     return retryCheckOnRoutingChanges(access, async () => {
       if (!isWritten) {
         if (onto && withheld) await withholdFromServices(connection, service, withheld, null);
-        if (onto) await requireRegistered(access, service, onto);
+        if (onto) await requireReady(access, service, onto);
         if (onto && withheld) await requireInServices(connection, { service, ...onto }, onto.count);
         await advanceSplit(access, service, split);
         isWritten = true;
@@ -140,11 +141,8 @@ export const trafficMutations = (access: ServicesAccess) => ({
   ),
 });
 
-async function requireRegistered(
-  access: ServicesAccess,
-  service: string,
-  instances: Generation,
-): Promise<void> {
+/** Checks that the instances are registered at their pods' addresses, and that every router has reached them. */
+async function requireReady(access: ServicesAccess, service: string, instances: Generation): Promise<void> {
   const routing = await readEffectiveRouting(access, service);
   requireRoutingNotFrozen(service, routing);
   const requireAll = (isRegistered: (number: number) => boolean): void => {
@@ -161,6 +159,9 @@ async function requireRegistered(
   const pods = await listInstancePods(connection, service, instances.generation);
   const ips = new Map(pods.map(({ number, ip }) => [number, ip]));
   requireAll((number) => registeredAddressMatchesPodIp(ips.get(number) ?? '', routing.hosts.get(number)));
+  const late = outdatedRouters(routing);
+  if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
+  requireReached(routing, instanceNumbers(instances));
 }
 
 async function requireApplied(

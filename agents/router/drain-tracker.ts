@@ -1,5 +1,5 @@
 import { instanceOfServer } from '../../domain/discovery/haproxy-servers.ts';
-import type { HaproxyState, RouterProcess } from './haproxy-process.ts';
+import { getsNoTraffic, type HaproxyState, type RouterProcess } from './haproxy-process.ts';
 
 /** A little more than `timeout http-keep-alive`. */
 const KEEP_ALIVE_MS = 11_000;
@@ -8,7 +8,7 @@ const KEEP_ALIVE_MS = 11_000;
 interface ProcessState {
   /** The etcd revision of the last routing table that this HAProxy process used. */
   until: number;
-  /** The servers in maintenance, each with the last revision at which it still received traffic. */
+  /** The servers in maintenance or on standby, each with the last revision at which it still received traffic. */
   readonly out: Map<string, number>;
   /** When a reload was first seen to have replaced the process. */
   replacedAt?: number;
@@ -29,8 +29,8 @@ export class DrainTracker {
   update({ current, former }: HaproxyState, revision: number): void {
     if (current === undefined) return;
     const routes = this.#stateOf(current.pid);
-    for (const [name, { isOut }] of current.servers) {
-      if (!isOut) routes.out.delete(name);
+    for (const [name, server] of current.servers) {
+      if (!getsNoTraffic(server)) routes.out.delete(name);
       else if (!routes.out.has(name)) routes.out.set(name, this.revision);
     }
     routes.until = revision;
@@ -52,11 +52,14 @@ export class DrainTracker {
   #drainingInstances(current: RouterProcess, former: readonly RouterProcess[]): Record<string, number[]> {
     const reachable = [current, ...former].flatMap((process) => {
       const mayConnect = process !== current && this.#mayGetRequests(process);
-      return [...process.servers].flatMap(([name, { isOut, connections }]) =>
-        connections > 0 || (mayConnect && !isOut) ? name : [],
+      return [...process.servers].flatMap(([name, server]) =>
+        server.connections > 0 || (mayConnect && !getsNoTraffic(server)) ? name : [],
       );
     });
-    const unrouted = [...new Set(reachable)].filter((name) => current.servers.get(name)?.isOut !== false);
+    const unrouted = [...new Set(reachable)].filter((name) => {
+      const server = current.servers.get(name);
+      return server === undefined || getsNoTraffic(server);
+    });
     const byService = Map.groupBy(unrouted.map(instanceOfServer), ({ service }) => service);
     return Object.fromEntries(
       [...byService].map(([service, all]) => [service, all.map(({ number }) => number)]),

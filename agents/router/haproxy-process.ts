@@ -2,24 +2,35 @@ import { execFile } from 'node:child_process';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { UPGRADES_TABLE } from '../../domain/discovery/haproxy-servers.ts';
+import type { UnreachedInstance } from '../../domain/discovery/values.ts';
 
 const run = promisify(execFile);
+
+/** A server's health check. It is undecided before the first result, and after a single failure. */
+export type ServerCheck = 'passed' | 'undecided' | Pick<UnreachedInstance, 'failure' | 'isRefused'>;
 
 /** The state of a service instance in an HAProxy process. */
 export interface HaproxyServerState {
   readonly address: string;
   /** True if the server is in maintenance and gets no new requests. */
   readonly isOut: boolean;
+  readonly check: ServerCheck;
   readonly connections: number;
   readonly weight: number;
-  /** The requests that reached the instance. Failed connection attempts are retried elsewhere, and do not count. */
+  /** The requests that reached the instance. Failed connection attempts are retried, or count as `unserved`. */
   readonly sent: number;
-  /** The requests for which it began a response, and how many of those had a status of 500 or more. */
+  /** The requests for which it began a final response, and how many of those had a status of 500 or more. */
   readonly answered: number;
   readonly errors: number;
+  /** The requests that it answered with 101, as for a WebSocket. */
+  readonly upgraded: number;
   /** The longest time until a response began. */
   readonly slowestMs: number;
 }
+
+/** True if a server gets no new requests, because it was removed or is on standby. */
+export const getsNoTraffic = ({ isOut, weight }: HaproxyServerState): boolean => isOut || weight === 0;
 
 export interface RouterProcess {
   readonly pid: string;
@@ -29,6 +40,8 @@ export interface RouterProcess {
   readonly clients: number;
   /** Service instances by `<backend>/<server>`. */
   readonly servers: ReadonlyMap<string, HaproxyServerState>;
+  /** By service, the requests that HAProxy answered with 503, because no server was up or no retry could connect. */
+  readonly unserved: ReadonlyMap<string, number>;
 }
 
 export interface HaproxyState {
@@ -111,10 +124,10 @@ export class HaproxyProcess {
   }
 
   async #readProcess(pid: string): Promise<RouterProcess> {
-    const response = await this.#send(`@!${pid}; show info; show stat -1 4 -1`);
+    const response = await this.#send(`@!${pid}; show info; show stat -1 6 -1; show table ${UPGRADES_TABLE}`);
     const [, description] = /^description: (.*)$/m.exec(response) ?? [];
     const clients = Number(/^CurrConns: (\d+)$/m.exec(response)?.[1] ?? 0);
-    return { pid, description, clients, servers: parseHaproxyServers(response) };
+    return { pid, description, clients, ...parseCounters(response) };
   }
 
   #send(command: string): Promise<string> {
@@ -156,34 +169,64 @@ export function parseHaproxyProcesses(response: string): {
 }
 
 const SERVICE_BACKEND = /^service_/;
+/** A field of a CSV line. HAProxy quotes a text that has a comma. */
+const CSV_FIELD = /("(?:[^"]|"")*"|[^,]*),/g;
 
-/** Parses the CSV output of `show stat`. */
-export function parseHaproxyServers(response: string): ReadonlyMap<string, HaproxyServerState> {
+/** Returns a field of a row of `show stat`. */
+type StatRow = (column: string) => string;
+
+function parseStatRows(response: string): StatRow[] {
   const lines = response.split('\n');
-  const head = lines.findIndex((line) => line.startsWith('# pxname,'));
+  const head = lines.find((line) => line.startsWith('# pxname,')) ?? '';
   const columns = new Map(
-    (lines[head] ?? '')
+    head
       .slice(2)
       .split(',')
       .map((name, at) => [name, at]),
   );
-  const rows = head < 0 ? [] : lines.slice(head + 1).filter((line) => SERVICE_BACKEND.test(line));
-  return new Map(
-    rows.map((line) => {
-      const row = line.split(',');
-      const text = (name: string): string => row[columns.get(name) ?? -1] ?? '';
-      const sum = (...names: string[]): number => names.reduce((all, name) => all + Number(text(name)), 0);
-      const server = {
+  return lines
+    .filter((line) => SERVICE_BACKEND.test(line))
+    .map((line) => {
+      const row = line.includes('"')
+        ? [...line.matchAll(CSV_FIELD)].map(([, field = '']) => field.replaceAll('"', ''))
+        : line.split(',');
+      return (column) => row[columns.get(column) ?? -1] ?? '';
+    });
+}
+
+/** Parses the output of `show stat` and `show table`. */
+function parseCounters(response: string): Pick<RouterProcess, 'servers' | 'unserved'> {
+  const upgrades = new Map(
+    [...response.matchAll(/ key=(\S+) .* conn_cnt=(\d+)/g)].map(([, server, count]) => [
+      server,
+      Number(count),
+    ]),
+  );
+  const [servers, unserved] = [new Map<string, HaproxyServerState>(), new Map<string, number>()];
+  for (const text of parseStatRows(response)) {
+    const sum = (...names: string[]): number => names.reduce((all, name) => all + Number(text(name)), 0);
+    if (text('svname') === 'BACKEND') unserved.set(text('pxname').replace(SERVICE_BACKEND, ''), sum('econ'));
+    else
+      servers.set(`${text('pxname')}/${text('svname')}`, {
         address: text('addr'),
         isOut: text('status').startsWith('MAINT'),
+        check: checkOf(text),
         connections: sum('scur'),
         weight: sum('uweight'),
         sent: sum('stot') - sum('wretr', 'wredis', 'econ'),
-        answered: sum('hrsp_1xx', 'hrsp_2xx', 'hrsp_3xx', 'hrsp_4xx', 'hrsp_5xx', 'hrsp_other'),
+        answered: sum('hrsp_2xx', 'hrsp_3xx', 'hrsp_4xx', 'hrsp_5xx', 'hrsp_other'),
+        upgraded: upgrades.get(text('svname')) ?? 0,
         errors: sum('hrsp_5xx'),
         slowestMs: sum('rtime_max'),
-      };
-      return [`${text('pxname')}/${text('svname')}`, server];
-    }),
-  );
+      });
+  }
+  return { servers, unserved };
+}
+
+/** The status alone is not enough, because a new server is UP before its first check. */
+function checkOf(text: StatRow): ServerCheck {
+  const [result, detail] = [text('check_status'), text('last_chk')];
+  if (!text('status').startsWith('DOWN')) return result.endsWith('OK') ? 'passed' : 'undecided';
+  const isRefused = result.endsWith('L6RSP') || detail.includes('refused');
+  return { failure: (detail || text('check_desc')).slice(0, 200), ...(isRefused ? { isRefused } : {}) };
 }

@@ -1,7 +1,7 @@
 /** Turns HAProxy's counters into the numbers of requests that a roll's old and new instances got and failed. */
-import { instanceOfServer } from '../../domain/discovery/haproxy-servers.ts';
+import { instanceOfServer, serverName } from '../../domain/discovery/haproxy-servers.ts';
 import type { RequestCount, RollCounts, ServiceRoutes } from '../../domain/discovery/values.ts';
-import type { HaproxyServerState, HaproxyState } from './haproxy-process.ts';
+import { getsNoTraffic, type HaproxyServerState, type HaproxyState } from './haproxy-process.ts';
 import { isOldInstance } from '../../domain/discovery/traffic.ts';
 
 /** How much of the time before a roll its old instances are judged by. */
@@ -44,6 +44,11 @@ class Tally {
     while (at - (this.#recent[1]?.at ?? at) >= HANGING_MS) this.#recent.shift();
   }
 
+  addFailures(requests: number): void {
+    this.#requests += requests;
+    this.#failed += requests;
+  }
+
   /** @param usualWaiting how many requests may wait without counting as hanging, as long polls do */
   count(usualWaiting = Infinity): RequestCount {
     const hanging = Math.max(0, Math.floor(this.#backlog() - usualWaiting));
@@ -59,11 +64,19 @@ class Tally {
   }
 }
 
-type Totals = Pick<Activity, 'answered' | 'errors' | 'lost'>;
+type Totals = Pick<Activity, 'answered' | 'errors' | 'lost'> & { readonly upgraded: number };
+
+/** A service's requests that found no instance, and the instances that they could have gone to. */
+interface Unserved {
+  readonly requests: number;
+  readonly routed: readonly number[];
+}
 
 export class RequestCounter {
   /** The totals at the last reading, by process and server. */
   #totals: ReadonlyMap<string, Totals> = new Map();
+  /** The total at the last reading, by process and service. */
+  #unserved = new Map<string, Unserved>();
   #readings: readonly Reading[] = [];
   #rolls = new Map<string, Record<keyof RollCounts, Tally>>();
 
@@ -75,6 +88,8 @@ export class RequestCounter {
   ): Record<string, RollCounts> {
     const reading = { at, activities: this.#activitiesSinceLastReading(state) };
     this.#readings = [...this.#readings.filter((one) => at - one.at < EARLIER_MS), reading];
+    const unservedBefore = this.#unserved;
+    this.#unserved = new Map();
     const [known, counts] = [this.#rolls, {} as Record<string, RollCounts>];
     this.#rolls = new Map();
     for (const [service, { scheme, traffic }] of services) {
@@ -90,6 +105,10 @@ export class RequestCounter {
         old.add(reading, isOld);
         next.add(reading, (one) => one.service === service && !isOld(one));
       } else for (const one of this.#readings) earlier.add(one, isOld);
+      // An outage of the old instances is not counted, because it would excuse the errors of the new ones.
+      for (const { requests, routed } of this.#unservedSince(unservedBefore, state, service))
+        if (routed.length > 0 && !routed.some((number) => isOldInstance(number, traffic)))
+          next.addFailures(requests);
       this.#rolls.set(traffic.countAs, roll);
       const usualWaiting = 2 * Math.max(earlier.mostWaiting, old.mostWaiting);
       counts[traffic.countAs] = {
@@ -101,16 +120,39 @@ export class RequestCounter {
     return counts;
   }
 
+  /** Servers change just before a reading, so those of the last reading are the ones that the requests found. */
+  #unservedSince(
+    before: ReadonlyMap<string, Unserved>,
+    { current, former }: HaproxyState,
+    service: string,
+  ): Unserved[] {
+    return [current ?? [], former].flat().flatMap(({ pid, servers, unserved }) => {
+      const [key, requests] = [`${pid} ${service}`, unserved.get(service) ?? 0];
+      const routed = [...servers].flatMap(([name, server]) =>
+        name.startsWith(serverName(service, '')) && !getsNoTraffic(server)
+          ? instanceOfServer(name).number
+          : [],
+      );
+      this.#unserved.set(key, { requests, routed });
+      const last = before.get(key);
+      return last ? { requests: requests - last.requests, routed: last.routed } : [];
+    });
+  }
+
   #activitiesSinceLastReading({ current, former }: HaproxyState): Activity[] {
     const [before, totals] = [this.#totals, new Map<string, Totals>()];
     this.#totals = totals;
     return [current ?? [], former].flat().flatMap(({ pid, servers }) =>
-      [...servers].flatMap(([name, { sent, answered, errors, connections, slowestMs }]) => {
-        const last = before.get(`${pid} ${name}`) ?? { answered: 0, errors: 0, lost: 0 };
+      [...servers].flatMap(([name, server]) => {
+        const { sent, errors, connections, slowestMs } = server;
+        const last = before.get(`${pid} ${name}`) ?? { answered: 0, errors: 0, lost: 0, upgraded: 0 };
+        // A replaced process empties its tables.
+        const upgraded = Math.max(last.upgraded, server.upgraded);
+        const answered = server.answered + upgraded;
         const unanswered = Math.max(0, sent - answered);
         // A connection may carry a response that has begun, so the difference is only a lower bound.
         const lost = Math.min(unanswered, Math.max(last.lost, unanswered - connections));
-        totals.set(`${pid} ${name}`, { answered, errors, lost });
+        totals.set(`${pid} ${name}`, { answered, errors, lost, upgraded });
         const since = {
           answered: answered - last.answered,
           errors: errors - last.errors,

@@ -18,6 +18,7 @@ import {
   type EtcdSession,
   type EtcdSessionOptions,
 } from '../discovery/session.ts';
+import { CheckTracker } from './check-tracker.ts';
 import { RouterConfiguration } from './configuration.ts';
 import type { HaproxyProcess } from './haproxy-process.ts';
 import { DrainTracker } from './drain-tracker.ts';
@@ -50,6 +51,9 @@ const DRAINING_MS = 100;
 /** How often request counts are reported during a roll, and how often if every node has a router. */
 const COUNTING_MS = 250;
 const COUNTING_AMONG_MANY_MS = 1_000;
+/** Poll intervals while an instance waits for its first check, and while one fails its checks or a roll is open. */
+const FIRST_CHECK_MS = 100;
+const CHECKING_MS = 1_000;
 /** Delay before a reload, so that changes in quick succession share it. */
 const DEBOUNCE_MS = 100;
 /** Minimum time between reloads. Each one leaves an old process running until its connections have ended. */
@@ -62,7 +66,11 @@ const MIN_RELOAD_INTERVAL_MS = 500;
 export async function runRouter(options: RouterOptions): Promise<void> {
   const configuration = new RouterConfiguration(options.file, options.haproxy);
   configuration.ensure(renderHaproxy(new Map(), options.settings));
-  const trackers = { drained: new DrainTracker(), requests: new RequestCounter() };
+  const trackers = {
+    drained: new DrainTracker(),
+    requests: new RequestCounter(),
+    checks: new CheckTracker(),
+  };
   const { leaseSeconds = DISCOVERY_LEASE_TTL_SECONDS, everyMs = INTERVAL_MS } = options;
   await runEtcdSessions({ ...options, name: 'router' }, async (session) => {
     const lease = await grantAndKeepAliveEtcdLease(session, leaseSeconds);
@@ -81,12 +89,20 @@ export async function runRouter(options: RouterOptions): Promise<void> {
 const prefixesOf = ({ https }: RouterOptions): readonly string[] =>
   https ? [SERVICES_PREFIX, HTTPS_PREFIX] : [SERVICES_PREFIX];
 
+/** What a router remembers from one etcd session to the next. */
+interface Trackers {
+  readonly drained: DrainTracker;
+  readonly requests: RequestCounter;
+  readonly checks: CheckTracker;
+}
+
 /** Reconciles HAProxy during one etcd session. */
 class Router {
   readonly #options: RouterOptions;
   readonly #configuration: RouterConfiguration;
   readonly #drained: DrainTracker;
   readonly #requests: RequestCounter;
+  readonly #checks: CheckTracker;
   #counts: Record<string, RollCounts> = {};
   readonly #session: EtcdSession;
   readonly #lease: Lease;
@@ -104,7 +120,7 @@ class Router {
   constructor(
     options: RouterOptions,
     configuration: RouterConfiguration,
-    { drained, requests }: { readonly drained: DrainTracker; readonly requests: RequestCounter },
+    { drained, requests, checks }: Trackers,
     session: EtcdSession,
     lease: Lease,
   ) {
@@ -112,6 +128,7 @@ class Router {
     this.#configuration = configuration;
     this.#drained = drained;
     this.#requests = requests;
+    this.#checks = checks;
     this.#session = session;
     this.#lease = lease;
   }
@@ -144,9 +161,18 @@ class Router {
           ? Math.max(DRAINING_MS, (now - this.#configuration.changedAt) / 10)
           : Infinity,
         Object.keys(this.#counts).length > 0 ? countingMs : Infinity,
+        error === undefined ? this.#checkingMs(services) : Infinity,
         error === undefined && this.#portsInUse.length === 0 ? Infinity : INTERVAL_MS,
       )
     );
+  }
+
+  /** How soon the results of HAProxy's health checks are read again. */
+  #checkingMs(services: ServiceRoutes): number {
+    const { results } = this.#checks;
+    if (results.some(({ failure }) => failure === undefined)) return FIRST_CHECK_MS;
+    const isRolling = [...services.values()].some(({ traffic }) => traffic !== undefined);
+    return isRolling || results.length > 0 ? CHECKING_MS : Infinity;
   }
 
   /** The earliest time at which the pending change may be loaded. */
@@ -184,6 +210,7 @@ class Router {
       this.#pendingSince = undefined;
       this.#drained.update(loaded, revision);
       this.#counts = this.#requests.update(loaded, services);
+      this.#checks.update(loaded, services);
       this.#rejected = undefined;
       return undefined;
     } catch (cause) {
@@ -199,12 +226,14 @@ class Router {
     const taken = this.#portsInUse.map((port) => `port ${port} is taken by another program`).join('; ');
     const error = refused ?? (taken || undefined);
     const { revision, drained, draining } = this.#drained;
-    const status = JSON.stringify([revision, drained, draining, this.#counts, error]);
+    const { unreached } = this.#checks;
+    const status = JSON.stringify([revision, drained, draining, unreached, this.#counts, error]);
     if (status === this.#reported) return;
     const report: RouterReport = {
       revision,
       drained,
       draining,
+      unreached,
       ...(Object.keys(this.#counts).length === 0 ? {} : { counts: this.#counts }),
       at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),

@@ -21,8 +21,9 @@ export function haproxyServersMatchConfig(process: RouterProcess | undefined, co
 }
 
 /**
- * Adds and then removes servers without a reload. Removed servers finish their requests and stay in maintenance instead
- * of being deleted: HAProxy 2.6.12 crashes if a request still refers to a deleted server (HAProxy issue 2298).
+ * Adds servers, and then removes others or puts them on standby, without a reload. Removed servers finish their requests
+ * and stay in maintenance instead of being deleted: HAProxy 2.6.12 crashes if a request still refers to a deleted server
+ * (HAProxy issue 2298).
  *
  * @returns the new state, or undefined if the change needs a reload
  */
@@ -47,19 +48,22 @@ export async function updateHaproxyServers(
     if (existing === undefined)
       return [`add server ${name} ${address} weight ${weight} ${options}`, `enable health ${name}`, enable];
     return [
-      ...(existing.weight === weight ? [] : [`set weight ${name} ${weight}`]),
+      ...(existing.weight === weight || (weight === 0 && !existing.isOut)
+        ? []
+        : [`set weight ${name} ${weight}`]),
       ...(existing.isOut ? [enable] : []),
     ];
   });
   await haproxy.command(process, addCommands);
-  const removed = [...process.servers].filter(([name, { isOut }]) => !isOut && !wanted.has(name));
-  if (removed.length > 0) {
+  const removeCommands = [...process.servers].flatMap(([name, { isOut, weight }]) => {
+    if (isOut) return [];
+    if (!wanted.has(name)) return `set server ${name} state maint`;
+    return weight > 0 && wanted.get(name)?.weight === 0 ? `set weight ${name} 0` : [];
+  });
+  if (removeCommands.length > 0) {
     // HAProxy continues after a failed command, so verify the additions before removing anything.
     if (addCommands.length > 0 && !hasAll((await haproxy.loaded()).current, wanted)) return undefined;
-    await haproxy.command(
-      process,
-      removed.map(([name]) => `set server ${name} state maint`),
-    );
+    await haproxy.command(process, removeCommands);
     await sleep(SETTLE_MS);
   }
   const after = await haproxy.loaded();

@@ -42,6 +42,13 @@ export const withoutHaproxyServerLines = (config: string): string =>
     .filter((line) => !SERVER.test(line))
     .join('\n');
 
+/** A stick table that counts each server's 101 responses. `show stat` mixes them with interim responses such as 103. */
+export const UPGRADES_TABLE = 'upgrades';
+
+/** The name of an instance in the runtime API. */
+export const serverName = (service: string, number: number | string): string =>
+  `service_${service}/${service}.${number}`;
+
 /** The instance behind a server's name, such as `service_web/web.7`. */
 export function instanceOfServer(name: string): { readonly service: string; readonly number: number } {
   const [service = '', number] = name.slice(name.indexOf('/') + 1).split('.');

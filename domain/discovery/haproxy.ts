@@ -1,6 +1,6 @@
 import { sha256Hex } from '../hash.ts';
 import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
-import { SERVER_CHECK_OPTIONS, withoutHaproxyServerLines } from './haproxy-servers.ts';
+import { SERVER_CHECK_OPTIONS, UPGRADES_TABLE, withoutHaproxyServerLines } from './haproxy-servers.ts';
 import { haproxySignInSections } from './haproxy-sign-in.ts';
 import { routeWeights } from './layout.ts';
 import type { NamedServiceRoute, ServiceRoute, ServiceRoutes } from './values.ts';
@@ -40,6 +40,7 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
       ...clientTimeout(named),
     ]),
     ...metricsFrontend(settings),
+    section(`backend ${UPGRADES_TABLE}`, ['stick-table type string len 80 size 100k store conn_cnt']),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
     ...named.map(([name, view]) => backend(name, view, settings)),
@@ -163,21 +164,27 @@ function backend(name: string, view: ServiceRoute, settings: RouterSettings): st
     ...(proxy.http2 ? [authority === undefined ? 'proto h2' : 'alpn h2'] : []),
   ];
   // A service whose certificate cannot be verified gets no traffic.
-  const weights = scheme === 'https' && authority === undefined ? [] : [...routeWeights(view)];
+  const servers = scheme === 'https' && authority === undefined ? [] : Object.entries(hosts);
+  const weights = routeWeights(view);
   return section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
     `balance ${scheme === 'tcp' ? 'leastconn' : 'roundrobin'}`,
     ...Object.entries(timeouts).flatMap(([of, seconds]) => (seconds ? `timeout ${of} ${seconds}s` : [])),
     ...(defaults.length === 0 ? [] : [`default-server ${defaults.join(' ')}`]),
-    ...weights.map(
-      ([number, weight]) =>
-        `server ${name}.${number} ${hosts[number]}${weight === 1 ? '' : ` weight ${weight}`}`,
-    ),
+    ...(scheme === 'tcp'
+      ? []
+      : [`http-response track-sc0 srv_name table ${UPGRADES_TABLE} if { status 101 }`]),
+    ...servers.map(([number, address]) => {
+      // An instance on standby gets no traffic, but HAProxy checks it.
+      const weight = weights.get(Number(number)) ?? 0;
+      return `server ${name}.${number} ${address}${weight === 1 ? '' : ` weight ${weight}`}`;
+    }),
   ]);
 }
 
+/** Without `check-ssl`, the check of a server that is added at runtime would only open a TCP connection. */
 const tlsTo = (host: string, authority: string): string =>
-  `ssl verify required ca-file ${authority} verifyhost ${host} sni str(${host}) check-sni ${host}`;
+  `ssl verify required ca-file ${authority} verifyhost ${host} sni str(${host}) check-ssl check-sni ${host}`;
 
 const section = (head: string, lines: readonly string[]): string =>
   `${[head, ...lines.map((line) => `  ${line}`)].join('\n')}\n`;

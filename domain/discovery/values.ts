@@ -124,6 +124,16 @@ const rollCountsSchema = z.object({
 });
 export type RollCounts = z.output<typeof rollCountsSchema>;
 
+const unreachedInstanceSchema = z.object({
+  /** Why the router's check failed. Absent until the first check has a result. */
+  failure: z.string().optional(),
+  /** Set if the instance refused the connection or failed the TLS handshake, which a dead node would not do. */
+  isRefused: z.literal(true).optional(),
+  /** Set if an earlier check passed. */
+  wasReached: z.literal(true).optional(),
+});
+export type UnreachedInstance = z.output<typeof unreachedInstanceSchema>;
+
 /** A router's status report: the value of `/routers/<instance id>`, which expires with the router's lease. */
 export const routerReportSchema = z.object({
   /** Highest revision of `/services/` that the router has rendered, checked and loaded. */
@@ -142,6 +152,11 @@ export const routerReportSchema = z.object({
   draining: z.record(z.string(), z.array(z.number())).optional(),
   /** The requests of running rolls, by the `countAs` of their traffic splits. */
   counts: z.record(z.string(), rollCountsSchema).optional(),
+  /**
+   * By service and number, the registered instances of published services that have not passed the router's health
+   * check. Routers before 0.5.0 omit this.
+   */
+  unreached: z.record(z.string(), z.record(z.string(), unreachedInstanceSchema)).optional(),
   /** Set by an operation, not by the router: asks it to close each keep-alive connection after its next response. */
   reconnect: z.literal(true).optional(),
 });

@@ -18,6 +18,8 @@ export interface Application {
   /** The share of requests that it answers with 500. */
   readonly errorRate?: number;
   readonly hangs?: true;
+  /** How long after becoming ready it stops listening. It stays ready, as if another container had the health check. */
+  readonly closesAfterMs?: number;
   /** It speaks HTTP/2, and echoes the messages of every gRPC method. */
   readonly isGrpc?: true;
 }
@@ -29,6 +31,8 @@ const APPLICATIONS: Readonly<Record<string, Application>> = {
   flapping: { flapsMs: 3_000 },
   errors: { errorRate: 1 },
   hanging: { hangs: true },
+  unreachable: { closesAfterMs: 0 },
+  'late-unreachable': { closesAfterMs: 8_000 },
   flaky: { errorRate: 0.02 },
   'slow-start': { startMs: 20_000 },
   grpc: { isGrpc: true },

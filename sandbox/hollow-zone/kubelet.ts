@@ -94,7 +94,7 @@ class HollowKubelet {
 
   async #run(pod: V1Pod, signal: AbortSignal): Promise<void> {
     const { name, image = '', ports } = pod.spec?.containers[0] ?? {};
-    const { startMs = READY_MS, exitsAfterMs, flapsMs } = applicationOf(image);
+    const { startMs = READY_MS, exitsAfterMs, flapsMs, closesAfterMs } = applicationOf(image);
     const podIP = this.#nextAddress();
     const history = { restartCount: 0, lastState: {} };
     const report = (ready: boolean, state: object = { running: {} }): Promise<void> =>
@@ -108,6 +108,9 @@ class HollowKubelet {
           containerStatuses: [{ name, image, imageID: '', ready, state, ...history }],
         },
       );
+    for (const sidecar of pod.spec?.containers.slice(1) ?? [])
+      if (sidecar.ports?.[0])
+        await serve(sidecar.image ?? '', { host: podIP, port: sidecar.ports[0].containerPort }, signal);
     for (; ; history.restartCount += 1) {
       await sleep(startMs, undefined, { signal });
       if (/^[^/]+\.invalid\//.test(image))
@@ -115,6 +118,7 @@ class HollowKubelet {
           waiting: { reason: 'ErrImagePull', message: `failed to pull image "${image}": no such host` },
         });
       const exit = await serve(image, { host: podIP, port: ports?.[0]?.containerPort }, signal);
+      if (closesAfterMs !== undefined) setTimeout(exit, closesAfterMs).unref();
       if (exitsAfterMs !== 0) await report(true);
       if (flapsMs !== undefined)
         for (let ready = false; ; ready = !ready) await report(await sleep(flapsMs, ready, { signal }));

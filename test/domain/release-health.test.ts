@@ -55,6 +55,7 @@ function failuresWith(waitingAt, { oldWaiting = 0, slowestMs = 10 } = {}) {
     answered: sent - waiting,
     connections: waiting,
     errors: 0,
+    upgraded: 0,
     slowestMs,
   });
   let counts;
@@ -64,7 +65,11 @@ function failuresWith(waitingAt, { oldWaiting = 0, slowestMs = 10 } = {}) {
       ['service_web/web.1', server(9_000, oldWaiting)],
       ['service_web/web.2', server(sent, Math.min(sent, waitingAt(second)))],
     ]);
-    counts = counter.update({ current: { pid: '1', servers }, former: [] }, services, second * 1_000);
+    counts = counter.update(
+      { current: { pid: '1', servers, unserved: new Map() }, former: [] },
+      services,
+      second * 1_000,
+    );
   }
   return counts.roll.next.failed;
 }

@@ -327,6 +327,7 @@ async function applyServiceSettings(recording: Recording): Promise<void> {
       taken: [7000],
       draining: { [service]: [1] },
       counts: { roll: { earlier: count, old: count, next: count } },
+      unreached: { [service]: { 2: { failure: 'Connection refused', isRefused: true, wasReached: true } } },
       reconnect: true,
     }),
   });

@@ -5,7 +5,7 @@ import { inside, type Machine } from '../../system/machines.ts';
 export const ETCDCTL = ['env', 'ETCDCTL_API=3', 'etcdctl', '-w', 'json'] as const;
 
 /** Fields that agents may rewrite at any time. */
-const VOLATILE = new Set(['revision', 'drained', 'draining', 'counts', 'at', 'uid', 'bootId']);
+const VOLATILE = new Set(['revision', 'drained', 'draining', 'counts', 'unreached', 'at', 'uid', 'bootId']);
 /** Keys that are not compared: a change marker, and DNS names and groups, which are updated asynchronously. */
 const NOT_COMPARED = ['/projector/changed', '/skydns/', '/groups/'];
 
