@@ -6,6 +6,7 @@
 import { type Agent, type AgentCertificate, nodeJsAgentExecStartLine } from './machines/agent.ts';
 import { auditLogAgent } from './machines/audit-log.ts';
 import { credentialsAgent } from './machines/credentials.ts';
+import { failoverAgent } from './machines/failover.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
 import { externalHostRelayAgent } from './machines/host-relay.ts';
 import { httpsAgent } from './machines/https.ts';
@@ -122,6 +123,7 @@ export const AGENTS = {
   'zone-worker': zoneWorker,
   'audit-log': auditLogAgent,
   'aws-roles': awsRolesAgent,
+  failover: failoverAgent,
   ...MONITORING_AGENTS,
   ...LOG_AGENTS,
 } as const satisfies Readonly<Record<string, Agent>>;

@@ -9,6 +9,7 @@ import {
   workerNodesInGroup,
 } from '../../domain/services/plan/placement.ts';
 import {
+  isAssignedNode,
   NO_PODS_LABEL,
   servicePlacementLabelKey,
   servicesFromPlacementLabels,
@@ -55,14 +56,23 @@ function chooseFor(
   const open = new Map(
     others.filter(({ spec }) => !spec?.unschedulable).map((node) => [workerOf(node), node]),
   );
-  const staying = [...open].flatMap(([worker, node]) => (key in labelsOf(node) ? [worker] : []));
+  const staying = [...open].flatMap(([worker, node]) =>
+    isAssignedNode(labelsOf(node), service) ? [worker] : [],
+  );
+  // A node that has taken over from an unreachable one already runs the instances.
+  const hasTakenOver = (node: V1Node): number => Number(key in labelsOf(node));
   const candidates = rankWorkers(service, workerNodesInGroup([...open.keys()], group))
     .filter((worker) => !staying.includes(worker))
     .map((worker) => ({
       node: open.get(worker)!,
       neighbours: staying.filter((one) => one.availabilityZone === worker.availabilityZone).length,
     }))
-    .toSorted((a, b) => taintCost(a.node) - taintCost(b.node) || a.neighbours - b.neighbours)
+    .toSorted(
+      (a, b) =>
+        taintCost(a.node) - taintCost(b.node) ||
+        hasTakenOver(b.node) - hasTakenOver(a.node) ||
+        a.neighbours - b.neighbours,
+    )
     .map(({ node }) => node);
   if (!prefersStandby) return candidates[0];
   const standby = standbyIds(service, group, [leaving, ...others]);
@@ -76,7 +86,7 @@ function chooseFor(
 function standbyIds(service: string, group: string, all: readonly V1Node[]): readonly string[] {
   const successors = new Set(all.map((node) => successorsIn(node)[service]));
   const assigned = all.filter(
-    (node) => servicePlacementLabelKey(service) in labelsOf(node) && !successors.has(node.metadata?.name),
+    (node) => isAssignedNode(labelsOf(node), service) && !successors.has(node.metadata?.name),
   );
   return standbyNodeIds(service, { group, nodes: nodesOf(assigned.map(workerOf)) }, all.map(workerOf));
 }

@@ -14,6 +14,7 @@ import { clusterEnvFile, nodeEnvFile } from './environment.ts';
 import { clusterDnsServiceFile } from './cluster-dns.ts';
 import { containerdConfig } from './containerd.ts';
 import { egressRules } from './egress.ts';
+import { CONTROLLER_MANAGER_KUBECONFIG, failoverRbacFile } from './failover.ts';
 import { kubeconfig } from './kubeconfig.ts';
 import { networkPolicyRbacFile } from './network-policy.ts';
 import { coreDnsConfig } from './coredns.ts';
@@ -53,6 +54,7 @@ const AGENT_FILES: Readonly<Record<string, (input: ConfigFilesInput) => readonly
   alertmanager: ({ config, read }) => alertmanagerConfigFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
   'aws-roles': ({ config }) => [awsRolesWebhookFile(config)],
+  failover: () => [failoverRbacFile()],
   names: ({ config, facts }) => [coreDnsConfig(config, facts)],
   'network-policy': ({ config, profiles }) =>
     profiles
@@ -77,7 +79,7 @@ function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
     borderRolesFile(input.config),
     clusterDnsServiceFile(input.config),
     networkPolicyRbacFile(),
-    kubeconfig('/etc/kubernetes/controller-manager.kubeconfig', local, profile(input, 'controller-manager')),
+    kubeconfig(CONTROLLER_MANAGER_KUBECONFIG, local, profile(input, 'controller-manager')),
     kubeconfig('/etc/kubernetes/scheduler.kubeconfig', local, profile(input, 'scheduler')),
     kubeconfig('/etc/kubernetes/bootstrap.kubeconfig', local, profile(input, 'bootstrap-admin')),
   ];

@@ -44,8 +44,7 @@ export class ApiServerError extends Error {
 }
 
 /**
- * A minimal Kubernetes client for node agents that uses the kubelet's kubeconfig. The official client library would use
- * more memory than the rest of the agent.
+ * A minimal Kubernetes client for agents. The official client library would use more memory than the agent.
  */
 export class KubernetesApi {
   readonly #kubeconfig: string;
@@ -65,6 +64,12 @@ export class KubernetesApi {
   async patch(path: string, body: unknown, signal: AbortSignal): Promise<void> {
     const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
     await textOf(await this.#send('PATCH', path, options));
+  }
+
+  /** @param body the `DeleteOptions` */
+  async delete(path: string, body: unknown, signal: AbortSignal): Promise<void> {
+    const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
+    await textOf(await this.#send('DELETE', path, options));
   }
 
   /** Yields the events of a watch until the server ends it. */
@@ -109,7 +114,13 @@ export class KubernetesApi {
     const agent = options.isLasting ? new Agent(credentials) : this.#connections(credentials);
     const headers = {
       accept: 'application/json',
-      ...(options.body === undefined ? {} : { 'content-type': 'application/strategic-merge-patch+json' }),
+      ...(options.body === undefined
+        ? {}
+        : {
+            'content-type':
+              method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json',
+            'content-length': Buffer.byteLength(options.body),
+          }),
     };
     return new Promise((resolve, reject) => {
       const { signal, timeout } = options;

@@ -113,8 +113,9 @@ export async function findZoneImage(
     imageHardeningProblem(spec, id, image.tags);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
-  const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>
-    !onlyIfTold || Boolean((spec as Readonly<Record<string, unknown>>)[settings?.key ?? '']);
+  const isWanted = ({ onlyIfTold, mayBeMissing, settings }: Agent): boolean =>
+    !mayBeMissing &&
+    (!onlyIfTold || Boolean((spec as Readonly<Record<string, unknown>>)[settings?.key ?? '']));
   const lacking = Object.entries(AGENTS).flatMap(([name, agent]) =>
     agents.includes(name) || !isWanted(agent) ? [] : [name],
   );

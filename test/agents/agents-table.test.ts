@@ -57,6 +57,7 @@ test('only root and the zone’s Temporal worker can read the instance credentia
     'api-proxy',
     'aws-roles',
     'border-agent',
+    'failover',
     'haproxy',
     'journal-sender',
     'log-gate',

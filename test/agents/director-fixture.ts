@@ -28,12 +28,13 @@ const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';
 const BOOTSTRAP = 'zonewright-bootstrap.service';
 /**
  * Units that are skipped. The bootstrap script has hard-coded paths, so its kubectl command is run instead. Debian's
- * sshd is tested on machines, by `test/zone/people`, and `aws-roles.test.ts` starts the webhook itself.
+ * sshd is tested on machines, by `test/zone/people`, and the tests of the two agents start them.
  */
 const SKIPPED_UNITS: readonly string[] = [
   BOOTSTRAP,
   'zonewright-ssh.service',
   'zonewright-aws-roles.service',
+  'zonewright-failover.service',
 ];
 
 export type Director = Awaited<ReturnType<typeof openDirector>>;

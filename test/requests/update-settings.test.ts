@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
+import { findZoneImage } from '../../planning/images/source-image.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { prepareSettingsUpdate, type SettingsOptions } from '../../planning/updates/update-settings.ts';
@@ -171,6 +172,12 @@ test('an image that cannot support the settings is refused, unless a recipe can 
   await assert.rejects(plan({ https }), /0\.3\.0 or later.*https\.directory/);
   objects('web.yaml', 'ConfigMap/a');
   await assert.rejects(plan({ resources: [web] }), /0\.3\.0 or later.*apply "resources"/);
+});
+
+test('an image from before the failover agent is still accepted', async () => {
+  await tagImage('0.3.0', 'failover');
+  const image = await findZoneImage(cloud.clients, cloud.front.sourceImageId, specWith({}));
+  assert.equal('expected' in image && image.expected, false);
 });
 
 test('an image that only the borders need replaces no other machine, until the zone asks for a new image', async () => {

@@ -31,6 +31,7 @@ export const GATE_FILES = {
     'test/agents/discovery.test.ts': 1.4,
     'test/agents/dns-challenge.test.ts': 0.5,
     'test/agents/aws-roles.test.ts': 0.5,
+    'test/agents/failover.test.ts': 0.7,
     'test/agents/hardening.test.ts': 0.5,
     'test/agents/https.test.ts': 2.5,
     'test/agents/kept-logs.test.ts': 0.4,
@@ -131,6 +132,7 @@ export const GATE_FILES = {
   },
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {
+    'test/zone/failover.test.ts': 7,
     'test/zone/options.test.ts': 3.7,
     'test/zone/encryption.test.ts': 6.8,
     'test/zone/hardening.test.ts': 7.3,

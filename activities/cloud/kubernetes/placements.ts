@@ -2,15 +2,13 @@
 import type { V1Node } from '@kubernetes/client-node';
 import { nodeName } from '../../../domain/pki/facts.ts';
 import {
-  schedulingGroupsInLabels,
   servicePlacementLabelKey,
   servicesFromPlacementLabels,
 } from '../../../domain/zone/spec/node-labels.ts';
-import { type WorkerNode } from '../../../domain/services/plan/placement.ts';
+import { workerFromLabels, type WorkerNode } from '../../../domain/services/plan/placement.ts';
 import type { Placement } from '../../../domain/resources/service-placement.ts';
 import type { connectKubernetes } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
-import { isDedicatedNode } from '../../../domain/machines/taints.ts';
 import { toleratePoolsOfNodes } from './tolerations.ts';
 
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core' | 'apps'>;
@@ -60,13 +58,8 @@ export async function applyPlacement(
   }
 }
 
-export const workerOf = (node: V1Node): WorkerNode => ({
-  machine: `worker-${labelsOf(node)['zonewright.dev/slot']}`,
-  instanceId: node.metadata?.name?.split('.')[0] ?? '',
-  availabilityZone: labelsOf(node)['topology.kubernetes.io/zone'] ?? '',
-  groups: schedulingGroupsInLabels(labelsOf(node)),
-  ...(isDedicatedNode(labelsOf(node)) && { isDedicated: true }),
-});
+export const workerOf = (node: V1Node): WorkerNode =>
+  workerFromLabels({ name: node.metadata?.name ?? '', labels: labelsOf(node) });
 
 /** For each service, the zone-internal host names of the machines that it is placed on. */
 export async function hostNamesByService({ core }: Cluster): Promise<ReadonlyMap<string, readonly string[]>> {

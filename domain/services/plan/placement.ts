@@ -4,6 +4,13 @@
  */
 import { isEqualJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
+import { isDedicatedNode } from '../../machines/taints.ts';
+import {
+  isAssignedNode,
+  nodeAcceptsPods,
+  schedulingGroupsInLabels,
+  servicePlacementLabelKey,
+} from '../../zone/spec/node-labels.ts';
 
 /** The properties of a worker node that placement uses. */
 export interface WorkerNode {
@@ -16,6 +23,20 @@ export interface WorkerNode {
   /** True if its pool is tainted. It then runs only the services that name one of its groups. */
   readonly isDedicated?: true;
 }
+
+/** The name and labels of a Kubernetes node. */
+export interface LabelledNode {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export const workerFromLabels = ({ name, labels }: LabelledNode): WorkerNode => ({
+  machine: `worker-${labels['zonewright.dev/slot']}`,
+  instanceId: name.split('.')[0] ?? '',
+  availabilityZone: labels['topology.kubernetes.io/zone'] ?? '',
+  groups: schedulingGroupsInLabels(labels),
+  ...(isDedicatedNode(labels) && { isDedicated: true }),
+});
 
 /** The group that contains every worker node, as in Ansible, except dedicated ones. */
 export const ALL_WORKERS_GROUP = 'all';
@@ -101,6 +122,23 @@ export function standbyNodeIds(
   const lines = Map.groupBy(others, ({ availabilityZone }) => availabilityZone).values();
   const next = [...lines].flatMap((line) => line.slice(0, STANDBY_NODES));
   return next.map(({ instanceId }) => instanceId);
+}
+
+/** A service's standby nodes, derived from the nodes' labels instead of the services record. */
+export function standbyNodesByLabels<Node extends LabelledNode>(
+  service: string,
+  nodes: readonly Node[],
+): Node[] {
+  const assigned = nodes.filter(({ labels }) => isAssignedNode(labels, service));
+  const group = assigned[0]?.labels[servicePlacementLabelKey(service)];
+  if (group === undefined) return [];
+  const usable = nodes.filter(({ labels }) => nodeAcceptsPods(labels));
+  const ids = standbyNodeIds(
+    service,
+    { group, nodes: nodesOf(assigned.map(workerFromLabels)) },
+    usable.map(workerFromLabels),
+  );
+  return usable.filter((node) => ids.includes(workerFromLabels(node).instanceId));
 }
 
 /**

@@ -21,6 +21,13 @@ export const schedulingGroupsInLabels = (labels: Labels): string[] => namesBelow
 export const servicePlacementLabelKey = (service: string): string => `${SERVICE}${service}`;
 export const servicesFromPlacementLabels = (labels: Labels): string[] => namesBelow(SERVICE, labels);
 
+/** The value of that label on a standby node that the directors have opened to the instances of an unreachable node. */
+export const TAKEOVER_PLACEMENT = 'zonewright.takeover';
+
+/** True if an operation has placed the service on the node. */
+export const isAssignedNode = (labels: Labels, service: string): boolean =>
+  ![undefined, TAKEOVER_PLACEMENT].includes(labels[servicePlacementLabelKey(service)]);
+
 /**
  * Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there.
  */
