@@ -114,7 +114,8 @@ suite('the instances of an unreachable node', { timeout: deadlineMs(240) }, () =
     const options = [admin, '--leader-elect=false', '--secure-port=0'];
     await servers.run('kube-controller-manager', [
       ...options,
-      '--controllers=statefulset-controller,taint-eviction-controller',
+      // The DaemonSet controller creates the index of pods by node, which the eviction controller reads.
+      '--controllers=statefulset-controller,taint-eviction-controller,daemonset-controller',
     ]);
     await servers.run('kube-scheduler', options);
     for (const slot of [0, 1, 2]) {
