@@ -1,4 +1,9 @@
-import { ActivityCancellationType, CancellationScope, workflowInfo } from '@temporalio/workflow';
+import {
+  ActivityCancellationType,
+  CancellationScope,
+  workflowInfo,
+  type ActivityOptions,
+} from '@temporalio/workflow';
 import { MAX_DURATION_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
@@ -25,6 +30,7 @@ import {
   UNDO_ACTIVITY_OPTIONS,
   pollingOptions,
   STATE_WRITE_ACTIVITY_OPTIONS,
+  SHORT_GIVE_UP_MS,
 } from './retries.ts';
 import { runUndos } from './undo.ts';
 
@@ -88,8 +94,8 @@ export class Operation extends RunControl {
   carriedState: unknown;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
-  /** How long each undo may take before the user is asked (default: one hour). */
-  undoGiveUpMs: number | undefined;
+  /** How long each step and each undo may take before the user is asked (default: see `retries.ts`). */
+  stepGiveUpMs: number | undefined;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));
@@ -160,18 +166,23 @@ export class Operation extends RunControl {
     this.#failureCallbacks.push(callback);
   }
 
+  get #shortOptions(): ActivityOptions {
+    const scheduleToCloseTimeout = Math.min(SHORT_GIVE_UP_MS, this.stepGiveUpMs ?? Infinity);
+    return { ...SHORT_ACTIVITY_OPTIONS, scheduleToCloseTimeout };
+  }
+
   // The methods below are untyped because they are called only through the typed activity proxies above.
 
   async #read(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await this.waitIfPaused();
-    const read = () => scheduleActivityByName(name, input, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
+    const read = () => scheduleActivityByName(name, input, { ...this.#shortOptions, summary }, zone);
     return this.askOnFailure(summary, read, 'MachineFailed');
   }
 
   async #mutate(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await waitUntilMutationAllowed(this);
     const mutate = () =>
-      scheduleActivityWithLockLease(name, input, this, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
+      scheduleActivityWithLockLease(name, input, this, { ...this.#shortOptions, summary }, zone);
     return this.askOnFailure(summary, mutate, 'MachineFailed');
   }
 

@@ -18,10 +18,12 @@ export const RESOURCE_HANDLER_ACTIVITY_OPTIONS: ActivityOptions = {
   cancellationType,
 };
 
+export const SHORT_GIVE_UP_MS = 5 * 60_000;
+
 /** Activity options for a query or mutation that takes only seconds. */
 export const SHORT_ACTIVITY_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '60 seconds',
-  scheduleToCloseTimeout: '5 minutes',
+  scheduleToCloseTimeout: SHORT_GIVE_UP_MS,
   heartbeatTimeout,
   retry: { initialInterval: '500 milliseconds', backoffCoefficient: 2, maximumInterval: '20 seconds' },
   cancellationType,

@@ -208,6 +208,7 @@ async function createAndWait(
       { ...input, tags, lease: operation.lease },
       withTaskQueue(taskQueue, {
         ...RESOURCE_HANDLER_ACTIVITY_OPTIONS,
+        ...(operation.stepGiveUpMs && { scheduleToCloseTimeout: operation.stepGiveUpMs }),
         ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
         summary,
       }),

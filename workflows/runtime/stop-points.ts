@@ -4,7 +4,6 @@
  */
 import { CancellationScope, CancelledFailure, patched, type TemporalFailure } from '@temporalio/workflow';
 import type { OperationStatus } from './status.ts';
-import type { UndoStack } from './undo.ts';
 
 /** Patch id. Older runs pause anywhere, and can be aborted between a machine's deletion and its replacement. */
 const RUNS_ON = 'runs-on-to-a-safe-state';
@@ -14,7 +13,7 @@ const DEFAULT_RETRIES = 2;
 
 interface StoppableOperation {
   readonly status: OperationStatus;
-  readonly undos: UndoStack;
+  readonly undos: { readonly entries: readonly unknown[]; commit(what: string): void };
   waitIfPaused(): Promise<void>;
   end(reason: TemporalFailure): TemporalFailure;
 }

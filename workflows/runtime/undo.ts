@@ -284,10 +284,10 @@ const SLOW_MS = 10 * 60_000;
 /** Runs the undos, and asks the user about failed ones until all succeed or the user gives up. Returns the failed ones. */
 export async function runUndosAndAskOnFailure(
   entries: readonly UndoEntry[],
-  operation: UndoContext & QuestionContext & { readonly undoGiveUpMs: number | undefined },
+  operation: UndoContext & QuestionContext & { readonly stepGiveUpMs: number | undefined },
 ): Promise<readonly FailedUndo[]> {
-  const { undoGiveUpMs } = operation;
-  const usual = { ...UNDO_ACTIVITY_OPTIONS, ...(undoGiveUpMs && { scheduleToCloseTimeout: undoGiveUpMs }) };
+  const { stepGiveUpMs } = operation;
+  const usual = { ...UNDO_ACTIVITY_OPTIONS, ...(stepGiveUpMs && { scheduleToCloseTimeout: stepGiveUpMs }) };
   let left = entries;
   for (let options: ActivityOptions = usual; ;) {
     const stuck = await operation.status.withProgressDeadline(SLOW_MS, 'undoing what was done', () =>

@@ -24,7 +24,7 @@ import { soakSecondsOf } from '../../domain/services/plan/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import {
   serviceWaitOptions,
-  undoDeadlineMs,
+  stepDeadlineMs,
   waitUntilInstancesRegistered,
   waitUntilRoutersLoadDefinition,
 } from './waits.ts';
@@ -41,7 +41,7 @@ export async function updateServiceInPlace(
   described: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
-  operation.undoGiveUpMs = undoDeadlineMs(planned);
+  operation.stepGiveUpMs = stepDeadlineMs(planned);
   const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
   const plan = autoscalerOf(planned.former) ? withCurrentCount(planned, found) : planned;
   const { service, runs, count } = plan;

@@ -11,7 +11,7 @@ import { inParallel } from '../runtime/parallel.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { registeredCount } from './instances.ts';
 import type { ServicesRecorder } from './record.ts';
-import { serviceWaitOptions, undoDeadlineMs } from './waits.ts';
+import { serviceWaitOptions, stepDeadlineMs } from './waits.ts';
 import { GuardedRoll } from './guarded-roll.ts';
 import { rollWithoutSplit } from './roll-without-split.ts';
 import { splitsTraffic } from './soak.ts';
@@ -35,13 +35,13 @@ export async function rollService(
   described: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
+  operation.stepGiveUpMs = stepDeadlineMs(planned);
   const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
   const plan = autoscalerOf(planned.former) ? resizeRoll(planned, found.generations) : planned;
   const { service, next, old } = plan;
   // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
   if (old.length > 0 && registeredCount(found.generations) === 0)
     operation.guardRollback(() => whyNewInstancesAreNeeded(plan));
-  operation.undoGiveUpMs = undoDeadlineMs(plan);
   const guarded = splitsTraffic(found) ? new GuardedRoll(operation, plan, found) : undefined;
   const replace = (): Promise<readonly string[]> =>
     operation.withFailurePolicy(

@@ -113,8 +113,8 @@ export async function waitUntilInstancesDrained(
   return cut;
 }
 
-/** How long each undo of a service's change may take: `--give-up`, plus the time to drain instances and to stop them. */
-export const undoDeadlineMs = ({
+/** How long each step and each undo of a service's change may take: `--give-up`, plus the time to drain instances and to stop them. */
+export const stepDeadlineMs = ({
   options,
   spec,
 }: Pick<ServiceWaitParams, 'options'> & { readonly spec: { readonly drain_seconds: number } }): number =>
