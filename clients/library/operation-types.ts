@@ -151,7 +151,7 @@ export interface OperationInputs {
     readonly batch?: number | string | undefined;
     /** How long new instances must stay healthy before the old ones are deleted. */
     readonly soak?: string | undefined;
-    /** The timeout for each wait in the rollout (default: `10m`). */
+    /** The timeout for each wait in the rollout, and in its undo (default: `10m`). */
     readonly giveUp?: string | undefined;
   };
   readonly RollingServiceUpdate: {
@@ -175,11 +175,13 @@ export interface OperationInputs {
     readonly rollback?: boolean | undefined;
     /** With `rollback`: the revision number (default: the previous revision). */
     readonly to?: number | undefined;
+    /** With `rollback`: run the canary, the soak, the metric gate and the error check, as for a release. */
+    readonly withChecks?: boolean | undefined;
     /** The service instances to start at a time, e.g. `5` or `"25%"`. */
     readonly batch?: number | string | undefined;
     /** How long new instances must stay healthy before the old ones are deleted. */
     readonly soak?: string | undefined;
-    /** The timeout for each wait in the rollout (default: `10m`). */
+    /** The timeout for each wait in the rollout, and in its undo (default: `10m`). */
     readonly giveUp?: string | undefined;
     /** If the service is already rolling, start after that roll ends. */
     readonly queue?: boolean | undefined;
