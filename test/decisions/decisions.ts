@@ -18,6 +18,8 @@ export interface Case<T extends OperationType = OperationType> {
   /** Overrides of the default activity responses. */
   readonly answers?: Script;
   readonly faults?: readonly Fault[];
+  /** The lock manager says that a restore of Temporal's database may have revived the operation. */
+  readonly mayBeRevived?: true;
   /** The expected questions in order, each with the user's choice. By default, the plan is approved. */
   readonly asks?: Readonly<Record<string, string>>;
   /** Must match the text of the last question. */
@@ -81,6 +83,7 @@ const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, 
     type,
     answers,
     faults: one.faults,
+    mayBeRevived: one.mayBeRevived,
     world: world.copy(),
     choices: { approve: 'approve', ...asks },
     input: { ...locationOf(type), ...input, ...one.input },

@@ -11,6 +11,20 @@ decisionTable({ type: 'LabelNode', world: activeZone(), input }, [
   { when: 'every step passes', then: 'done', left: [LABELS], changes: [...LABELLED, 'manifest.note'] },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
+    when: 'it may have been revived and the question times out',
+    mayBeRevived: true,
+    asks: { revived: NO_ANSWER },
+    then: 'Declined',
+    changes: [],
+  },
+  {
+    when: 'it may have been revived and the user continues it',
+    mayBeRevived: true,
+    asks: { revived: 'continue' },
+    then: 'done',
+    left: [LABELS],
+  },
+  {
     when: 'the machine is not a Kubernetes node',
     input: { machine: 'border-0' },
     then: 'Conflict',

@@ -23,6 +23,7 @@ export interface Operation {
   readonly answers?: Script | undefined;
   readonly choices?: Choices;
   readonly faults?: readonly Fault[] | undefined;
+  readonly mayBeRevived?: true | undefined;
   /** Aborts, cancels or pauses the operation during a call. A paused operation is resumed once it has stopped. */
   readonly interrupted?: { readonly during: string; readonly by: Interrupter } | undefined;
 }
@@ -34,6 +35,7 @@ export class Run {
   readonly cloud: Cloud;
   readonly #handleOf: (workflowId: string) => WorkflowHandle;
   readonly handle: WorkflowHandle;
+  readonly mayBeRevived: true | undefined;
   state: 'not begun' | 'open' | 'ended' = 'not begun';
   /** The choices that have been sent. */
   readonly answered: string[] = [];
@@ -49,9 +51,10 @@ export class Run {
   constructor(
     handle: WorkflowHandle,
     handleOf: (workflowId: string) => WorkflowHandle,
-    { world, answers = {}, choices = {}, faults = [], interrupted }: Operation,
+    { world, answers = {}, choices = {}, faults = [], interrupted, mayBeRevived }: Operation,
   ) {
     this.handle = handle;
+    this.mayBeRevived = mayBeRevived;
     this.#handleOf = handleOf;
     const interruption = interrupted && { during: interrupted.during, by: this.#stopper(interrupted.by) };
     this.cloud = new Cloud(world, answers, interruption);

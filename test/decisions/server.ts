@@ -138,7 +138,13 @@ export class Server {
 
   /** Grants every lock request at once. */
   async #admit({ operation, workflowId, zone }: LockRequest): Promise<void> {
-    const answer: LockReply = { kind: 'granted', operation, fence: { zone, epoch: 1, number: 1, operation } };
+    const revived = this.#runs.get(workflowId)?.mayBeRevived && { mayBeRevived: true };
+    const answer: LockReply = {
+      kind: 'granted',
+      operation,
+      fence: { zone, epoch: 1, number: 1, operation },
+      ...revived,
+    };
     await this.client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
     throw ApplicationFailure.create({ type: 'NotYet', message: 'asked', nextRetryDelay: '1 minute' });
   }

@@ -1,4 +1,4 @@
-import { CancellationScope, condition, isCancellation, TemporalFailure } from '@temporalio/workflow';
+import { CancellationScope, condition, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
@@ -10,6 +10,9 @@ import { requireZoneLock } from './early-approval.ts';
 import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionContext } from './questions.ts';
 import { UndoStack } from './undo.ts';
 import { StopPoints } from './stop-points.ts';
+
+/** Patch id. Older runs ask once for each step that a shared failure has hit. */
+const ASKS_ONCE = 'one-question-per-failure';
 
 /** An operation's control flow: pausing, questions, the failure policy, and the failure that ends it. */
 export class RunControl implements QuestionContext {
@@ -29,6 +32,8 @@ export class RunControl implements QuestionContext {
   isMakingWay = false;
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
+  /** Failures that were answered with `retry`, and the step that asked. Concurrent steps can share a failed manifest write. */
+  readonly #retried = new WeakMap<TemporalFailure, string>();
   #onFailure: OperationInput['onFailure'];
 
   constructor(row: OperationDefinition, input: RunControl['input'], status: OperationStatus) {
@@ -136,9 +141,14 @@ export class RunControl implements QuestionContext {
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
         for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.
-        const decided = this.#lastDecision.then(() => handleStepFailure(this, step, error, retries));
+        const decided = this.#lastDecision.then(() =>
+          (this.#retried.get(error) ?? step) !== step && patched(ASKS_ONCE)
+            ? undefined
+            : handleStepFailure(this, step, error, retries),
+        );
         this.#lastDecision = decided.catch(() => undefined);
         await decided;
+        this.#retried.set(error, step);
       }
     }
   }
