@@ -31,7 +31,7 @@ export const questionName = (id: string): string =>
 const UNDO_QUESTION_MS = 3_600_000;
 
 /** These can delete a machine before its replacement works. A failure in between is retried by default, and soon. */
-const REPLACING_TYPES = ['NodeReplace', 'UpdateZone', 'MigrateZone', 'EtcdRestore'];
+export const REPLACING_TYPES = ['NodeReplace', 'UpdateZone', 'MigrateZone', 'EtcdRestore'];
 export const RETRY_QUESTION_MS = 5 * 60_000;
 
 /** The choices after a failed step or undo. Past the commit point, roll-back is not offered. */

@@ -3,12 +3,14 @@ import protos from '@temporalio/proto';
 import type { Explanation, OperationQuestion } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { Cloud, type Fault, type Script } from './cloud.ts';
-import { questionName, RETRY_QUESTION_MS } from './questions.ts';
+import { questionName, REPLACING_TYPES, RETRY_QUESTION_MS } from './questions.ts';
 import type { World } from './world.ts';
 import { untilValue } from '../waiting.ts';
 import { unlessStalled } from '../workflows/stalls.ts';
 
 const DAY_MS = 24 * 3_600_000;
+/** The shortest deadline of other questions than those that default to a retry, which is that of a roll. */
+const SHORTEST_QUESTION_MS = 15 * 60_000;
 
 /** Leaves a question unanswered, so that its default applies at the deadline. */
 export const NO_ANSWER = 'nobody answers';
@@ -43,6 +45,7 @@ export class Run {
   worldWhilePaused: World | undefined;
   callsBeforePause: readonly string[] = [];
   #isPaused = false;
+  readonly #shortestQuestionMs: number;
   /** The choices that have not been sent yet. */
   readonly #choices: Map<string, string>;
   readonly #misunderstood = Promise.withResolvers<never>();
@@ -51,9 +54,10 @@ export class Run {
   constructor(
     handle: WorkflowHandle,
     handleOf: (workflowId: string) => WorkflowHandle,
-    { world, answers = {}, choices = {}, faults = [], interrupted, mayBeRevived }: Operation,
+    { type, world, answers = {}, choices = {}, faults = [], interrupted, mayBeRevived }: Operation,
   ) {
     this.handle = handle;
+    this.#shortestQuestionMs = REPLACING_TYPES.includes(type) ? RETRY_QUESTION_MS : SHORTEST_QUESTION_MS;
     this.mayBeRevived = mayBeRevived;
     this.#handleOf = handleOf;
     const interruption = interrupted && { during: interrupted.during, by: this.#stopper(interrupted.by) };
@@ -95,7 +99,7 @@ export class Run {
 
   /** How much time may be skipped without missing the deadline of a question that is to be answered. */
   get maxSkipMs(): number {
-    return this.state !== 'ended' && this.#choices.size > 0 ? RETRY_QUESTION_MS / 2 : DAY_MS;
+    return this.state !== 'ended' && this.#choices.size > 0 ? this.#shortestQuestionMs / 2 : DAY_MS;
   }
 
   /** Answers the open question if there is a choice for it. A refused answer fails the test. */

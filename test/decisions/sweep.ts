@@ -16,6 +16,8 @@ const SAMPLED_TYPES = [
   'NodeRemove',
 ];
 const SAMPLE_SIZE = 4;
+/** Time is skipped in small steps while another run has a question to answer, so a deadline of a day would take minutes. */
+const QUESTION_MS = 15 * 60_000;
 
 /** The calls of a run, each with the number of its occurrence. A child has its own sweep, so three of its calls suffice. */
 function pointsOf({ cloud: { calls, callers, changes }, handle }) {
@@ -151,7 +153,8 @@ export function sweep(setting, cases, start) {
       assert.equal((await undisturbed.end()).type, 'done');
       const all = newPointsOf(undisturbed, type).flatMap((point) => disturbancesAt(point, undisturbed));
       const disturb = async (one) => {
-        const run = await start({ ...scenario, ...one, asks: { ...scenario.asks, ...one.asks } });
+        const input = { ...scenario.input, questionDeadlineMs: QUESTION_MS };
+        const run = await start({ ...scenario, ...one, input, asks: { ...scenario.asks, ...one.asks } });
         await assertInvariants(run, one, setting, undisturbed);
       };
       await Promise.all(sample(type, all, SAMPLE_SIZE).map((one) => t.test(one.when, () => disturb(one))));
