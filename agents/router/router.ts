@@ -1,7 +1,7 @@
 import type { Lease } from 'etcd3';
 import { existsSync } from 'node:fs';
 import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
-import { renderHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
+import { renderHaproxy, renderStartingHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import {
   DISCOVERY_LEASE_TTL_SECONDS,
@@ -65,7 +65,7 @@ const MIN_RELOAD_INTERVAL_MS = 500;
  */
 export async function runRouter(options: RouterOptions): Promise<void> {
   const configuration = new RouterConfiguration(options.file, options.haproxy);
-  configuration.ensure(renderHaproxy(new Map(), options.settings));
+  configuration.ensure(renderStartingHaproxy(options.settings));
   const trackers = {
     drained: new DrainTracker(),
     requests: new RequestCounter(),
@@ -189,8 +189,9 @@ class Router {
     https: RouterSettings['https'],
   ): Promise<string> {
     const before = this.#configuration.read();
-    if (input.services.length === 0 && !input.isProjected && before !== undefined) return before;
     const { settings, servicesAuthority } = this.#options;
+    const hasRoutes = before !== undefined && before !== renderStartingHaproxy(settings);
+    if (input.services.length === 0 && !input.isProjected && hasRoutes) return before;
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
     this.#portsInUse = await this.#configuration.portsInUse(ports, settings.bind);
     return renderHaproxy(withoutConflictingHostPorts(services, this.#portsInUse), {

@@ -40,13 +40,25 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
       ...clientTimeout(named),
     ]),
     ...metricsFrontend(settings),
-    section(`backend ${UPGRADES_TABLE}`, ['stick-table type string len 80 size 100k store conn_cnt']),
+    upgradesTable(),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
     ...named.map(([name, view]) => backend(name, view, settings)),
   ].join('\n');
-  return `global\n  description ${configDigest(body)}\n${body}`;
+  return withDigest(body);
 }
+
+/**
+ * Renders the configuration of a new router that has not read the routes yet. It does not listen for clients, who would get
+ * 404 from it, and so fails the TCP health checks of Route 53 and of load balancers.
+ */
+export const renderStartingHaproxy = (settings: RouterSettings): string =>
+  withDigest([global([], settings), DEFAULTS, ...metricsFrontend(settings), upgradesTable()].join('\n'));
+
+const upgradesTable = (): string =>
+  section(`backend ${UPGRADES_TABLE}`, ['stick-table type string len 80 size 100k store conn_cnt']);
+
+const withDigest = (body: string): string => `global\n  description ${configDigest(body)}\n${body}`;
 
 /** The digest in a configuration's `description`, as `show info` reports it. */
 export const haproxyConfigDigest = (config: string): string =>

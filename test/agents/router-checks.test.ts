@@ -58,6 +58,15 @@ suite('a router', { timeout: deadlineMs(180) }, () => {
     await discovery?.stop();
   });
 
+  test('refuses connections until it has read the routes, instead of answering 404', async (t) => {
+    // The discovery etcd does not know this border yet.
+    const stranger = await TestBorder.start(discovery, { instanceId: 'i-0123456789abcdef9' });
+    t.after(() => stranger.stop());
+    const get = ({ httpPort }: TestBorder) => fetch(`http://127.0.0.1:${httpPort}/web/`);
+    await assert.rejects(get(stranger), ({ cause }) => cause.code === 'ECONNREFUSED');
+    await until('the known border answers', 15, async () => (await get(border)).status === 404);
+  });
+
   const answer: RequestListener = (_, response) => response.end();
 
   /** Starts a roll in which instance 1 is old, and the others are new and have `percent` of the traffic. */
