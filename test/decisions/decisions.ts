@@ -61,10 +61,17 @@ const BOOKKEEPING = ['plan.make', 'page.write', 'record.write'];
 
 /** Shared by all cases of a test file, or of the runner's batch of files. */
 let server: Server;
-before(async () => {
-  server = await Server.open(ZONE, SUCCESSOR, 'zone02');
-});
+const openServer = async () => void (server = await Server.open(ZONE, SUCCESSOR, 'zone02'));
+before(openServer);
 after(() => server.close());
+
+/** The server keeps every history in memory, and stalls once that is full. */
+const MOST_CALLS_PER_SERVER = 8_000;
+
+/** Must be called while no operation runs. */
+async function renewServerIfFull(): Promise<void> {
+  if (server.callCount > MOST_CALLS_PER_SERVER) await server.close().finally(openServer);
+}
 
 /** Declares one test per case. Cases run concurrently, each on its own copy of the world. */
 export function decisionTable<T extends OperationType>(setting: Setting<T>, cases: readonly Case<T>[]): void {
@@ -73,7 +80,7 @@ export function decisionTable<T extends OperationType>(setting: Setting<T>, case
       test(`${one.then === 'done' ? 'succeeds' : `fails with ${one.then}`} when ${one.when}`, async () =>
         assertOutcome(one, setting, await startCase(setting, one)));
   });
-  sweep(setting, cases, (one) => startCase(setting, one));
+  sweep(setting, cases, (one) => startCase(setting, one), renewServerIfFull);
 }
 
 const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {

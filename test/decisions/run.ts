@@ -7,6 +7,7 @@ import { questionName, REPLACING_TYPES, RETRY_QUESTION_MS } from './questions.ts
 import type { World } from './world.ts';
 import { untilValue } from '../waiting.ts';
 import { unlessStalled } from '../workflows/stalls.ts';
+import { hasEnded } from '../../domain/operations/states.ts';
 
 const DAY_MS = 24 * 3_600_000;
 /** The shortest deadline of other questions than those that default to a retry, which is that of a roll. */
@@ -85,14 +86,16 @@ export class Run {
     else await this.control(by);
     this.#isPaused = by === 'pause';
     if (noReturn !== undefined || by === 'pause') return [];
-    await untilValue(explain, ({ state }) => state === 'undoing');
+    // With nothing to undo, the operation goes straight to writing its record.
+    const isStopping = ({ state }: Explanation) => state === 'undoing' || hasEnded(state);
+    await untilValue(explain, isStopping);
     const child = await explainOf(running)();
     if (
       child.noReturn !== undefined ||
       (child.type === 'DestroyZone' && running.workflowId !== this.handle.workflowId)
     )
       return [];
-    await untilValue(explainOf(running), ({ state }) => state === 'undoing');
+    await untilValue(explainOf(running), isStopping);
     const { raw } = await running.describe();
     return (raw.pendingActivities ?? []).filter(isCancelled).map(({ activityId }) => activityId ?? '');
   };

@@ -89,6 +89,11 @@ export class Server {
     });
   }
 
+  /** How many activities have run. */
+  get callCount(): number {
+    return this.#activities.started;
+  }
+
   #open = (): Run[] => [...this.#runs.values()].filter(({ state }) => state !== 'ended');
 
   /** Alternates between answering questions and skipping time. */

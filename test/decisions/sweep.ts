@@ -16,6 +16,7 @@ const SAMPLED_TYPES = [
   'NodeRemove',
 ];
 const SAMPLE_SIZE = 4;
+const BATCH_SIZE = 32;
 /** Time is skipped in small steps while another run has a question to answer, so a deadline of a day would take minutes. */
 const QUESTION_MS = 15 * 60_000;
 
@@ -145,7 +146,7 @@ function scenariosOf(type, cases) {
 }
 
 /** Declares the sweeps of a decision table. */
-export function sweep(setting, cases, start) {
+export function sweep(setting, cases, start, betweenBatches) {
   const { type, isAlone } = setting;
   for (const scenario of scenariosOf(type, cases))
     test(`sweep of ${type} when ${scenario.when}`, { concurrency: isAlone ? 1 : 4 }, async (t) => {
@@ -157,6 +158,11 @@ export function sweep(setting, cases, start) {
         const run = await start({ ...scenario, ...one, input, asks: { ...scenario.asks, ...one.asks } });
         await assertInvariants(run, one, setting, undisturbed);
       };
-      await Promise.all(sample(type, all, SAMPLE_SIZE).map((one) => t.test(one.when, () => disturb(one))));
+      const chosen = sample(type, all, SAMPLE_SIZE);
+      for (let at = 0; at < chosen.length; at += BATCH_SIZE) {
+        const batch = chosen.slice(at, at + BATCH_SIZE);
+        await Promise.all(batch.map((one) => t.test(one.when, () => disturb(one))));
+        if (isExhaustive) await betweenBatches();
+      }
     });
 }
