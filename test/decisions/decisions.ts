@@ -114,6 +114,7 @@ async function assertOutcome<T extends OperationType>(
   const { world, others: beside, changes } = run.cloud;
   assert.equal(type, one.then, message);
   assert.match(message, one.message ?? /(?:)/);
+  assert.notEqual((await run.explained()).at(-1)?.headline, 'failed', 'the last status gives no reason');
   const questions = await run.asked();
   const asked = questions
     .map(({ id }) => questionName(id))

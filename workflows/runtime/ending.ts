@@ -46,13 +46,14 @@ export async function finishSucceededOperation<R>(operation: Operation, result: 
     );
   }
   const clean = stuck.length + left.length === 0;
-  status.end(clean ? 'done' : 'failed');
+  const failure = clean ? undefined : incompleteRollbackFailure(operation, stuck, left);
+  status.end(failure ? 'failed' : 'done', failure?.message);
   await writeRecord(operation, {
     outcome: 'done',
     result,
     ...(clean ? {} : { left: [...namesOf(stuck), ...left] }),
   });
-  if (!clean) throw incompleteRollbackFailure(operation, stuck, left);
+  if (failure) throw failure;
   return result;
 }
 
@@ -126,7 +127,8 @@ export async function finishFailedOperation(
           { kept: keptIds(operation, harmless), undos: harmless, kinds, of },
           operation,
         );
-  status.end(outcome === 'aborted' ? outcome : 'failed');
+  if (outcome === 'aborted') status.end(outcome);
+  else status.end('failed', reasonOf(error));
   for (const callback of operation.failureCallbacks)
     await logFailure(() => callback({ kept, undone, stuck: namesOf(stuck) }));
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };

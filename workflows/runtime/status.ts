@@ -180,6 +180,7 @@ export class OperationStatus {
   readonly #offeredChoices = new Set<string>();
   #phase: OperationPhase = 'running';
   #undoing = '';
+  #error: string | undefined;
   #paused: Explanation['paused'];
   #question: OperationQuestion | undefined;
   #questions = 0;
@@ -337,8 +338,10 @@ export class OperationStatus {
     this.#publish();
   }
 
-  end(phase: 'done' | 'failed' | 'aborted'): void {
+  /** @param error shown until the workflow has closed, after which clients read its failure */
+  end(phase: 'done' | 'failed' | 'aborted', error?: string): void {
     this.#phase = phase;
+    this.#error = error && truncateMiddle(error, 500);
     this.#publish();
   }
 
@@ -369,6 +372,7 @@ export class OperationStatus {
     return {
       phase: this.#phase,
       undoing: this.#undoing,
+      error: this.#error,
       waits: this.#waits.open,
       isLate: this.#waits.areLate,
       question: this.#question,
@@ -429,6 +433,8 @@ export interface StatusSnapshot {
   readonly whyPauseWaits?: string | undefined;
   /** The status line to show while the operation is rolling back. */
   readonly undoing: string;
+  /** Why the operation has failed. */
+  readonly error?: string | undefined;
   readonly waits: readonly OperationWait[];
   /** True if a wait is overdue. */
   readonly isLate: boolean;
@@ -441,13 +447,21 @@ function stateOf({ phase, question, paused, waits, isLate }: StatusSnapshot): Op
   return paused !== undefined || waits.length > 0 ? 'waiting' : 'running';
 }
 
-function headlineOf({ phase, question, paused, whyPauseWaits, waits, undoing }: StatusSnapshot): string {
+function headlineOf({
+  phase,
+  question,
+  paused,
+  whyPauseWaits,
+  waits,
+  undoing,
+  error,
+}: StatusSnapshot): string {
   if (question) return `asks: ${question.text}`;
   if (paused && whyPauseWaits) return `pauses at its next safe state, as asked by ${formatPausedBy(paused)}`;
   if (paused) return `paused by ${formatPausedBy(paused)}`;
   if (phase === 'undoing') return undoing;
   if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;
-  return phase;
+  return error ?? phase;
 }
 
 /** Lists the commands that a user can send now. A rollback cannot be paused or aborted, but can have an open question. */
