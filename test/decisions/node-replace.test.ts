@@ -98,7 +98,6 @@ decisionTable({ type: 'NodeReplace', world, input }, [
 ]);
 
 const spot = activeZone({ workers: [{ instanceType: 't3.medium', count: 1, spot: true }] });
-let spotState = 'running';
 const hung = reportedUnresponsiveBy('Kubernetes', 'border');
 
 decisionTable({ type: 'NodeReplace', world: spot, input }, [
@@ -108,8 +107,6 @@ decisionTable({ type: 'NodeReplace', world: spot, input }, [
     answers: {
       ...hung.answers,
       'instance.switch-off': fails('CloudRefused'),
-      'instance.terminate': () => void (spotState = 'terminated'),
-      'instance.look': () => ({ state: spotState }),
     },
     then: 'done',
     left: PARTS,

@@ -167,7 +167,9 @@ export const defaultResponses: Responses = {
   'retention.set': nothing,
   'zone.carryOver': nothing,
   'zone.spotWatched': () => undefined,
-  'instance.terminate': () => undefined,
+  'instance.terminate': ({ instanceId }, world) => {
+    world.terminated = [...world.terminated, instanceId];
+  },
   'zone.revive': () => ({ watched: false, schedules: [] }),
   'zone.wiped': ({ zone, environment }, world) => {
     const left = world.left({ zone, environment }).map(({ id }) => id);

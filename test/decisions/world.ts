@@ -45,6 +45,8 @@ export class World {
   services: Readonly<Record<string, RecordedService>> = {};
   /** Ids of stopped instances. */
   off: readonly string[] = [];
+  /** Ids of instances that were terminated without the deletion of their resource. */
+  terminated: readonly string[] = [];
   /** The text of the most recent plan. */
   plan = '';
   /** The operation that made that plan. */
@@ -128,7 +130,8 @@ export class World {
 
   /** The state that EC2 would report. */
   stateOf(instanceId: string): 'running' | 'stopped' | 'terminated' {
-    if (!this.things.some(({ ref }) => ref.id === instanceId)) return 'terminated';
+    const exists = this.things.some(({ ref }) => ref.id === instanceId);
+    if (!exists || this.terminated.includes(instanceId)) return 'terminated';
     const isHalted = ({ kind, plan }: Resource) =>
       kind === 'instance-halt' && plan['instanceId'] === instanceId;
     return this.off.includes(instanceId) || this.things.some(isHalted) ? 'stopped' : 'running';
