@@ -13,7 +13,12 @@ import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind, type PlanOf } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
-import { failureType, markFailureAsNoRollback, NO_ROLLBACK_FAILURE_TYPE } from './failure-types.ts';
+import {
+  failureType,
+  markFailureAsNoRollback,
+  NO_ROLLBACK_FAILURE_TYPE,
+  isChildFailure,
+} from './failure-types.ts';
 import { writeTextToStoreInPages } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
@@ -151,9 +156,20 @@ function failureToReport(operation: Operation, error: TemporalFailure): Temporal
   return ApplicationFailure.create({
     type: inner,
     nonRetryable: true,
-    message: appendToFirstLine(reasonOf(error), rollbackText(operation, kept)) + wayBackText(operation, kept),
+    message: withRollbackText(error, rollbackText(operation, kept)) + wayBackText(operation, kept),
     cause: error,
   });
+}
+
+const ALL_UNDONE = 'everything was undone';
+const NOTHING_CREATED = 'nothing was created';
+
+/** The failure of a child operation already says what its own rollback has left, and the parent must not contradict it. */
+function withRollbackText(error: TemporalFailure, text: string): string {
+  const reason = reasonOf(error);
+  if (!isChildFailure(error) || text !== ALL_UNDONE) return appendToFirstLine(reason, text);
+  if (reason.includes(ALL_UNDONE)) return reason;
+  return appendToFirstLine(reason, reason.includes(NOTHING_CREATED) ? text : 'the other steps were undone');
 }
 
 /** Runs a callback that records an outcome, and only logs its failure, so that the operation's own error is reported. */
@@ -176,8 +192,8 @@ function rollbackText({ status, undos, stops }: Operation, kept: boolean): strin
     return `${[...new Set(stays)].join(', ')}, and that is not undone${since}`;
   }
   return entries.length + status.progress().steps.length === 0
-    ? 'nothing was created'
-    : `everything was undone${hostsText(entries)}`;
+    ? NOTHING_CREATED
+    : ALL_UNDONE + hostsText(entries);
 }
 
 /** Says what a rollback leaves on hosts outside EC2, on which zonewright cannot run anything. */

@@ -2,6 +2,7 @@ import {
   ActivityFailure,
   ApplicationFailure,
   CancelledFailure,
+  ChildWorkflowFailure,
   TemporalFailure,
   TimeoutFailure,
 } from '@temporalio/workflow';
@@ -59,6 +60,10 @@ export const markFailureAsNoRollback = (cause: TemporalFailure): TemporalFailure
     message: reasonOf(cause),
     cause,
   });
+
+/** True if the error comes from a child operation. */
+export const isChildFailure = (error: unknown): boolean =>
+  error instanceof ChildWorkflowFailure || (error instanceof Error && isChildFailure(error.cause));
 
 /** True if no worker picked up the activity in time. */
 export const isScheduleToStartTimeout = (error: unknown): boolean => timedOut(error, 'SCHEDULE_TO_START');
