@@ -127,14 +127,14 @@ export class Cloud {
         : reply;
   });
 
-  /** Blocks a call until the interruption arrives. Resource handlers then complete; other cancelled calls fail. */
+  /** Blocks a call until the interruption arrives. Creations and deletions then complete; other cancelled calls fail. */
   async #stopped(activity: string): Promise<void> {
     if (this.#stop === undefined || this.#isStopped) return;
     this.#held += 1;
     const cancelled = await this.#stop;
     this.#isStopped = true;
     const context = Context.current();
-    if (isHandlerCall(activity) || !cancelled.includes(context.info.activityId)) return;
+    if (/\.(create|delete)$/.test(activity) || !cancelled.includes(context.info.activityId)) return;
     const beats = setInterval(() => context.heartbeat(), 50);
     await context.cancelled.finally(() => clearInterval(beats));
   }

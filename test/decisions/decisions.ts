@@ -61,12 +61,14 @@ const BOOKKEEPING = ['plan.make', 'page.write', 'record.write'];
 
 /** Shared by all cases of a test file, or of the runner's batch of files. */
 let server: Server;
-const openServer = async () => void (server = await Server.open(ZONE, SUCCESSOR, 'zone02'));
+let opening: Promise<Server>;
+const openServer = async () => void (server = await (opening = Server.open(ZONE, SUCCESSOR, 'zone02')));
 before(openServer);
-after(() => server.close());
+// If a name pattern selects no test, this runs before the server has started.
+after(async () => (await opening)?.close());
 
 /** The server keeps every history in memory, and stalls once that is full. */
-const MOST_CALLS_PER_SERVER = 8_000;
+const MOST_CALLS_PER_SERVER = 16_000;
 
 /** Must be called while no operation runs. */
 async function renewServerIfFull(): Promise<void> {

@@ -40,8 +40,8 @@ export class Run {
   readonly handle: WorkflowHandle;
   readonly mayBeRevived: true | undefined;
   state: 'not begun' | 'open' | 'ended' = 'not begun';
-  /** The choices that have been sent. */
-  readonly answered: string[] = [];
+  /** The choices that have been sent, by question. */
+  readonly answered = new Map<string, string>();
   /** The world as it was when a pause had stopped the operation. */
   worldWhilePaused: World | undefined;
   callsBeforePause: readonly string[] = [];
@@ -137,8 +137,8 @@ export class Run {
     if (status.name !== 'RUNNING' || choice === undefined) return;
     this.#choices.delete(questionName(question));
     if (choice === IF_OFFERED_RETRY && !choices.includes('retry')) return;
-    this.answered.push(choice === IF_OFFERED_RETRY ? 'retry' : choice);
-    await this.control('decide', { question, choice: this.answered.at(-1) });
+    this.answered.set(question, choice === IF_OFFERED_RETRY ? 'retry' : choice);
+    await this.control('decide', { question, choice: this.answered.get(question) });
   }
 
   /** Every explanation that the operation published, read from its history so that none is missed. */

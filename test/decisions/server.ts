@@ -40,6 +40,8 @@ export class Server {
   /** A plain client. The environment's own client would skip time while awaiting a result, past open questions. */
   readonly client: Client;
   readonly #runs = new Map<string, Run>();
+  /** By the run id of the child workflow. */
+  readonly #runsOfChildren = new Map<string, Run>();
   readonly #inputs = new Map<string, { readonly zone?: string; readonly machine?: string }>();
   readonly #undeclared = new Set<string>();
   readonly #activities = { started: 0, running: 0 };
@@ -115,19 +117,24 @@ export class Server {
   }
 
   async #perform(activity: string, input: unknown): Promise<unknown> {
-    const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
+    const { workflowId = '', runId = '' } = Context.current().info.workflowExecution ?? {};
     if (activity === 'keeper.ask') return this.#admit(input as LockRequest);
     if (activity === 'keeper.release' || activity === 'keeper.yield') return undefined;
     if (activity === 'keeper.settle') return HELD;
     if (activity === 'keeper.watch')
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });
-    // A child operation has its own id. Its parent runs alone, so that is the only open run, or the last one.
-    const run =
-      this.#runs.get(workflowId.replace(/-backup$/, '')) ??
-      this.#open()[0] ??
-      [...this.#runs.values()].at(-1);
     this.#checkDeclared(activity, workflowId);
-    return run?.cloud.perform(activity, input);
+    return (await this.#runOf(workflowId, runId)).cloud.perform(activity, input);
+  }
+
+  /** The run that a workflow belongs to. A child operation may outlive its parent, and must not touch the world of another run. */
+  async #runOf(workflowId: string, runId: string): Promise<Run> {
+    const known = this.#runs.get(workflowId) ?? this.#runsOfChildren.get(runId);
+    if (known) return known;
+    const { parentExecution: parent } = await this.client.workflow.getHandle(workflowId, runId).describe();
+    const run = await this.#runOf(parent.workflowId, parent.runId);
+    this.#runsOfChildren.set(runId, run);
+    return run;
   }
 
   /** Border compatibility is checked from declarations, so each activity on the zone's queue must be declared. */

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { test } from 'node:test';
-import { isExhaustive, sample } from '../sampling.ts';
+import { isExhaustive, sample, sampled } from '../sampling.ts';
 import { assertManifestMatches, outagesOf, stepsOf, without } from './invariants.ts';
 import { IF_OFFERED_RETRY } from './run.ts';
+import { surviving } from './world.ts';
 
 /** These get a sample in every run. `test/operations/sweeps.test.ts` runs everything, for all operations. */
 const SAMPLED_TYPES = [
@@ -17,6 +18,9 @@ const SAMPLED_TYPES = [
 ];
 const SAMPLE_SIZE = 4;
 const BATCH_SIZE = 32;
+const LONG_SCENARIO_POINTS = 60;
+/** Selects disturbances by their title, to repeat one that has failed. */
+const WANTED = new RegExp(process.env['ZONEWRIGHT_DISTURBANCES'] ?? '');
 /** Time is skipped in small steps while another run has a question to answer, so a deadline of a day would take minutes. */
 const QUESTION_MS = 15 * 60_000;
 
@@ -41,18 +45,37 @@ function pointsOf({ cloud: { calls, callers, changes }, handle }) {
   );
 }
 
-/** The points that earlier scenarios of this test file have covered. */
+/** The activity of a call, and the role of its machine: `instance.create director`. */
+const kindOf = ({ call }) => call.replace(/ (?:machines\/([a-z]+))?.*/, ' $1');
+
+/**
+ * A long operation repeats the same steps for many machines or resources, and the time of its sweep would grow with the
+ * square of its length. Of each kind of call it keeps one that the seed draws, and the last repetition.
+ */
+const oneOfEachKind = (points) =>
+  [...Map.groupBy(points, kindOf)].flatMap(([kind, same]) => {
+    const [firsts, repeated] = [same.filter(({ nth }) => nth === 1), same.findLast(({ nth }) => nth > 1)];
+    return [sampled(kind, firsts), repeated].filter(Boolean);
+  });
+
+/** The points, and the kinds of call, that earlier scenarios of this test file have covered. */
 const covered = new Set<string>();
 
 /** The points at which a scenario differs from the earlier ones: each new call, and the call that follows it. */
 function newPointsOf(run, type) {
-  const keyOf = ({ call, nth }) => `${type} ${call} ${nth}`;
+  const keysOf = (point) => ({
+    call: `${type} ${point.call} ${point.nth}`,
+    kind: `${type} ${kindOf(point)}`,
+  });
   const points = pointsOf(run);
-  const isNew = (point) => point !== undefined && !covered.has(keyOf(point));
-  const chosen = points.filter((point, at) => isNew(point) || isNew(points[at - 1]));
-  for (const point of points) covered.add(keyOf(point));
+  const isLong = points.length > LONG_SCENARIO_POINTS;
+  const isNew = (point) => point !== undefined && !covered.has(keysOf(point)[isLong ? 'kind' : 'call']);
   // Parallel calls come in any order.
-  return chosen.toSorted((a, b) => a.call.localeCompare(b.call));
+  const chosen = points
+    .filter((point, at) => isNew(point) || isNew(points[at - 1]))
+    .toSorted((a, b) => a.call.localeCompare(b.call));
+  for (const key of points.map(keysOf).flatMap(Object.values)) covered.add(key);
+  return isLong ? oneOfEachKind(chosen) : chosen;
 }
 
 function disturbancesAt(point, { cloud }) {
@@ -108,22 +131,33 @@ async function assertInvariants(run, disturbance, setting, undisturbed) {
   const { type, message } = await run.end();
   const { world, others } = run.cloud;
   assertStruck(run, disturbance);
-  if (disturbance.paused || run.answered.includes('retry')) assert.equal(type, 'done', message);
+  if (disturbance.paused || run.answered.get('failure-1') === 'retry') assert.equal(type, 'done', message);
   assertStillServes(run, setting.world, undisturbed);
   for (const one of [world, ...others.values()]) assertManifestMatches(one, type === 'done');
   assert.equal(world.records.filter((record) => record.type === setting.type).length, 1);
-  // A rotation succeeds without its final backup.
-  const optional = setting.type === 'RotateKeys' ? ['folder'] : [];
-  if (type === 'done')
-    assert.deepEqual(without(stepsOf(world), optional), without(stepsOf(undisturbed.cloud.world), optional));
+  const steps = stepsWithoutBackupsOfChildren(run);
+  if (type === 'done') assert.deepEqual(steps, stepsWithoutBackupsOfChildren(undisturbed));
   // The delegation set is shared by all zones, and an upgrade points DNS back with a promotion of its own.
   const stays = ['dns/delegation-set', ...(setting.type === 'UpgradeZone' ? ['environment/names'] : [])];
-  if (/everything was undone|nothing was created/.test(message))
-    assert.deepEqual(
-      { message, steps: without(stepsOf(world), stays), services: versionsOf(world) },
-      { message, steps: without(stepsOf(setting.world), stays), services: versionsOf(setting.world) },
-    );
+  if (!/everything was undone|nothing was created/.test(message)) return;
+  assert.doesNotMatch(message, /not undone|were kept|undone.*undone/);
+  assert.deepEqual(
+    { message, steps: without(steps, stays), services: versionsOf(world) },
+    {
+      message,
+      steps: without(stepsOf({ things: surviving(setting.world.things) }), stays),
+      services: versionsOf(setting.world),
+    },
+  );
 }
+
+/** A child's backup is that operation's own result. It stays after the parent's rollback, and a retry takes another. */
+const stepsWithoutBackupsOfChildren = ({ cloud: { world }, handle }) =>
+  stepsOf({
+    things: surviving(world.things).filter(
+      ({ kind, owner }) => kind !== 'etcd-backup' || owner.operation.startsWith(`${handle.workflowId}.`),
+    ),
+  });
 
 const versionsOf = ({ services }) => Object.values(services).map(({ version }) => version);
 
@@ -133,15 +167,15 @@ const isScenario = ({ then, aborted, cancelled, paused, faults, asks = {} }) =>
   (aborted ?? cancelled ?? paused ?? faults) === undefined &&
   !Object.keys(asks).some((question) => question.startsWith('failure-'));
 
-const sampled = new Set<string>();
+const sampledTypes = new Set<string>();
 
 /** Outside an exhaustive run, only the first scenario of a main workflow's own test file is swept. */
 function scenariosOf(type, cases) {
   const scenarios = cases.filter(isScenario);
   if (isExhaustive) return scenarios;
   const isOwnFile = basename(process.argv[1], '.test.ts').replaceAll('-', '') === type.toLowerCase();
-  if (!isOwnFile || sampled.has(type) || !SAMPLED_TYPES.includes(type)) return [];
-  sampled.add(type);
+  if (!isOwnFile || sampledTypes.has(type) || !SAMPLED_TYPES.includes(type)) return [];
+  sampledTypes.add(type);
   return scenarios.slice(0, 1);
 }
 
@@ -158,7 +192,7 @@ export function sweep(setting, cases, start, betweenBatches) {
         const run = await start({ ...scenario, ...one, input, asks: { ...scenario.asks, ...one.asks } });
         await assertInvariants(run, one, setting, undisturbed);
       };
-      const chosen = sample(type, all, SAMPLE_SIZE);
+      const chosen = sample(type, all, SAMPLE_SIZE).filter(({ when }) => WANTED.test(when));
       for (let at = 0; at < chosen.length; at += BATCH_SIZE) {
         const batch = chosen.slice(at, at + BATCH_SIZE);
         await Promise.all(batch.map((one) => t.test(one.when, () => disturb(one))));

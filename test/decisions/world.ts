@@ -32,6 +32,12 @@ const DIRECTOR = /^machines\/director-\d+\/(instance|etcd-volume)$/;
 export const isInCluster = (kind: Kind): boolean =>
   (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind);
 
+/** In-cluster resources exist only as long as a director does. */
+export const surviving = (things: readonly Resource[]): readonly Resource[] =>
+  things.some(({ owner }) => DIRECTOR.test(owner.step))
+    ? things
+    : things.filter(({ kind }) => !isInCluster(kind));
+
 /** Kinds that disappear together with their node or instance. */
 const DELETED_WITH: Partial<Record<Kind, readonly Kind[]>> = {
   node: ['node-cordon', 'node-labels', 'node-withdrawal', 'node-out-of-service', 'node-admission'],
@@ -99,9 +105,7 @@ export class World {
         !deleted.some(({ ref }) => ref.id === (thing.plan['routeTableId'] ?? thing.plan['hostedZoneId'])) &&
         !(DELETED_WITH[kind]?.includes(thing.kind) && machines.includes(thing.plan['instanceId'])),
     );
-    // In-cluster resources exist only as long as a director does.
-    const isAlive = stay.some(({ owner }) => DIRECTOR.test(owner.step));
-    this.things = isAlive ? stay : stay.filter((thing) => !isInCluster(thing.kind));
+    this.things = surviving(stay);
   }
 
   /** The resources tagged for an operation or a zone. DNS records and in-cluster resources have no tags. */

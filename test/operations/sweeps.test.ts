@@ -8,8 +8,13 @@ import { suite, test } from 'node:test';
 import { promisify } from 'node:util';
 
 const folder = join(import.meta.dirname, '../decisions');
+/** Every case of this file is disturbed already. */
+const WITHOUT_SCENARIOS = 'stopped-rolls.test.ts';
 const tables = readdirSync(folder).filter(
-  (name) => name.endsWith('.test.ts') && readFileSync(join(folder, name), 'utf8').includes('decisionTable('),
+  (name) =>
+    name.endsWith('.test.ts') &&
+    name !== WITHOUT_SCENARIOS &&
+    readFileSync(join(folder, name), 'utf8').includes('decisionTable('),
 );
 
 suite('the sweep', { concurrency: availableParallelism() }, () => {

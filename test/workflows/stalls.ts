@@ -5,6 +5,7 @@ import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { deadlineMs } from '../waiting.ts';
 
 const EVENTS_SHOWN = 15;
+const QUIET_CHECKS = 5;
 
 interface StallOptions {
   /** Counts progress that the workflow's own history does not show, such as the calls of a child workflow. */
@@ -48,11 +49,11 @@ export async function skipTime(
   quietSeconds = 15,
 ): Promise<void> {
   const skipped = env.sleep(ms).then(() => true);
-  for (;;) {
+  for (let quiet = 0; ;) {
     const [before, timer] = [activities(), new AbortController()];
-    const waited = sleep(deadlineMs(quietSeconds), false, { signal: timer.signal });
+    const waited = sleep(deadlineMs(quietSeconds / QUIET_CHECKS), false, { signal: timer.signal });
     if (await Promise.race([skipped, waited]).finally(() => timer.abort())) return;
-    if (before.running === 0 && activities().started === before.started)
-      await env.connection.testService?.unlockTimeSkipping({});
+    quiet = before.running === 0 && activities().started === before.started ? quiet + 1 : 0;
+    if (quiet > 0 && quiet % QUIET_CHECKS === 0) await env.connection.testService?.unlockTimeSkipping({});
   }
 }
