@@ -164,12 +164,17 @@ function failureToReport(operation: Operation, error: TemporalFailure): Temporal
 const ALL_UNDONE = 'everything was undone';
 const NOTHING_CREATED = 'nothing was created';
 
-/** The failure of a child operation already says what its own rollback has left, and the parent must not contradict it. */
+/** How the failure of a child operation says that its own rollback has left nothing. */
+const CHILD_LEFT_NOTHING = new RegExp(` \\((${ALL_UNDONE}|${NOTHING_CREATED})\\)`, 'g');
+
+/** Adds what the rollback has left. A child's failure says that too, and the two remarks must not contradict each other. */
 function withRollbackText(error: TemporalFailure, text: string): string {
-  const reason = reasonOf(error);
-  if (!isChildFailure(error) || text !== ALL_UNDONE) return appendToFirstLine(reason, text);
-  if (reason.includes(ALL_UNDONE)) return reason;
-  return appendToFirstLine(reason, reason.includes(NOTHING_CREATED) ? text : 'the other steps were undone');
+  const reason = reasonOf(error).replace(CHILD_LEFT_NOTHING, '');
+  const childMayHaveLeftSome = isChildFailure(error) && reason === reasonOf(error);
+  return appendToFirstLine(
+    reason,
+    childMayHaveLeftSome && text === ALL_UNDONE ? 'the other steps were undone' : text,
+  );
 }
 
 /** Runs a callback that records an outcome, and only logs its failure, so that the operation's own error is reported. */
