@@ -226,11 +226,20 @@ const withoutTemporaryKinds = (ledger: StepRecorder): StepRecorder => ({
   },
 });
 
+/** Patch id. Older runs fail without a question if the snapshot copy cannot be deleted. */
+const ASKS_ABOUT_COPY = 'restore-asks-about-snapshot-copy';
+
 /** Deletes the snapshot copy that the new director restored from. It holds all of etcd's data and is no longer needed. */
 async function deleteSnapshotCopy(operation: Operation): Promise<void> {
-  const stuck = await operation.undoNow('snapshot-copy');
-  if (stuck.length > 0)
-    throw ApplicationFailure.nonRetryable('Cannot remove the copy of the snapshot', 'Leftover');
+  const remove = async (): Promise<void> => {
+    const [stuck] = await operation.undoNow('snapshot-copy');
+    if (stuck === undefined) return;
+    throw ApplicationFailure.nonRetryable(
+      `Cannot remove the copy of the snapshot: ${stuck.because}`,
+      'Leftover',
+    );
+  };
+  await (patched(ASKS_ABOUT_COPY) ? operation.askOnFailure('deleting the snapshot copy', remove) : remove());
 }
 
 /** Writes a marker key to the old etcd. No backup contains it, so its absence later shows that etcd was replaced. */
