@@ -121,12 +121,22 @@ export class Run {
     if (await isBusy()) return;
     // A query is answered after the workflow task that is pending.
     const { waits, question, paused } = await this.handle.query<Explanation>('explain');
-    if (!paused || question || waits.length > 0 || (await isBusy()) || this.cloud.calls.length > length)
-      return;
+    if (!paused || question || (waits.length > 0 && (await this.#hasTimer()))) return;
+    if ((await isBusy()) || this.cloud.calls.length > length) return;
     this.worldWhilePaused = this.cloud.world.copy();
     this.callsBeforePause = [...this.cloud.calls];
     this.#isPaused = false;
     await this.control('resume');
+  }
+
+  /** A wait without a timer or an activity has been paused between two of its checks. */
+  async #hasTimer(): Promise<boolean> {
+    const events = (await this.handle.fetchHistory()).events ?? [];
+    const started = events.filter((event) => event.timerStartedEventAttributes);
+    const ended = events.filter(
+      (event) => event.timerFiredEventAttributes ?? event.timerCanceledEventAttributes,
+    );
+    return started.length > ended.length;
   }
 
   async #answer(): Promise<void> {
