@@ -40,8 +40,13 @@ function pointsOf({ cloud: { calls, callers, changes }, handle }) {
       changes.includes(point.call) || same.length < 8 || [...same.slice(0, 2), same.at(-1)].includes(point)
     );
   };
+  // Manifest writes are batched, so the number of a child's write differs from run to run.
+  const threeOf = (own) =>
+    [...new Set([own[0], own[own.length >> 1], own.at(-1)])].filter(
+      ({ call, nth }) => call !== 'manifest.note' || nth === 1,
+    );
   return [...Map.groupBy(points, ({ by }) => by)].flatMap(([by, own]) =>
-    by === handle.workflowId ? own.filter(isNew) : [...new Set([own[0], own[own.length >> 1], own.at(-1)])],
+    by === handle.workflowId ? own.filter(isNew) : threeOf(own),
   );
 }
 
