@@ -66,7 +66,10 @@ async function takeChildren(run: Run): Promise<StartInput<'NodeReplace'>[]> {
   );
 }
 
-/** Keeps a child NodeReplace from changing the world before the case has been checked. */
+/**
+ * Keeps a child NodeReplace from changing the world before the case has been checked. It also frees the child's id at
+ * once, which matters in a sweep: the test server stops skipping time for a while when a child's id is in use.
+ */
 const CHILD_FAILS: Script = {
   'plan.make': (request) => (request.type === 'NodeReplace' ? fails('Conflict') : DEFAULT_REPLY),
 };
@@ -75,6 +78,7 @@ const three = zoneOf(3);
 decisionTable({ type, world: three, input }, [
   {
     when: 'three directors are running',
+    answers: CHILD_FAILS,
     then: 'done',
     left: [SAFETY_BACKUP, ...memberships(0, 1)],
     check: (run) => {
@@ -130,6 +134,7 @@ decisionTable({ type, world: three, input }, [
 decisionTable({ type, world: zoneOf(5, { etcdVolume: {} }), input }, [
   {
     when: 'five directors with etcd volumes are running',
+    answers: CHILD_FAILS,
     then: 'done',
     left: [SAFETY_BACKUP, ...memberships(0, 1, 2, 3)],
     check: assertRebuilt,
