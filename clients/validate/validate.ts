@@ -1,5 +1,5 @@
 /** Checks users' files with the code of the commands that read them, as far as that needs no account, network or tool. */
-import { statSync } from 'node:fs';
+import { existsSync, globSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse as parsePath } from 'node:path';
 import { contextFromDocument } from '../../connections/contexts.ts';
 import { printWarning, withWarningsSentTo } from '../../connections/deprecation.ts';
@@ -22,10 +22,15 @@ import {
   assertNoUrlCredentialsInServices,
   assertNoUrlCredentialsInZone,
 } from '../../planning/input/credentials-in-files.ts';
-import { readUserFile } from '../../planning/input/yaml-file.ts';
 import { recipeFolderOf } from '../../planning/recipes/read-recipe.ts';
 import * as catalogs from '../../planning/services/read-catalogs.ts';
-import { servicesFromDocument, servicesWrittenIn } from '../../planning/services/read-services.ts';
+import {
+  servicesFromDocument,
+  servicesWrittenIn,
+  inputName,
+  readServicesInput,
+  servicesInFolder,
+} from '../../planning/services/read-services.ts';
 import {
   assertRecipeSuitsZone,
   zoneSpecFromDocument,
@@ -33,6 +38,7 @@ import {
 } from '../../planning/zones/read-spec.ts';
 import type { FileKind } from './file-kinds.ts';
 import { holdsKubernetesObjects } from '../../planning/services/manifests/read.ts';
+import { MANIFEST_FILE_NAME } from '../../planning/zones/manifest-files.ts';
 
 export interface FileError {
   /** The file that has the error: the checked file, or the recipe that it names. */
@@ -67,16 +73,12 @@ interface Validation {
   readonly check: <T>(run: () => T | Promise<T>, document?: unknown, file?: string) => Promise<T | undefined>;
 }
 
-/** @param name a file, a recipe folder or `builtin:zone` */
+/** @param name a file, `-` for the standard input, a folder of Kubernetes manifests, a recipe folder or `builtin:zone` */
 export async function validateFile(name: string, prices: PriceList, kind?: FileKind): Promise<ValidatedFile> {
-  const isFolder = isDirectory(recipeFolderOf(name));
-  const file = isFolder ? join(recipeFolderOf(name), 'recipe.yaml') : name;
-  const result: ValidatedFile = {
-    file,
-    kind: kind ?? (isFolder ? 'recipe' : null),
-    errors: [],
-    warnings: [],
-  };
+  const folderKind = isDirectory(recipeFolderOf(name)) ? kindOfFolder(recipeFolderOf(name), kind) : null;
+  const path = folderKind === 'recipe' ? join(recipeFolderOf(name), 'recipe.yaml') : name;
+  const file = inputName(path);
+  const result: ValidatedFile = { file, kind: kind ?? folderKind, errors: [], warnings: [] };
   const check: Validation['check'] = async (run, document, inFile = file) => {
     try {
       return await withWarningsSentTo((line) => result.warnings.push(line), run);
@@ -88,7 +90,8 @@ export async function validateFile(name: string, prices: PriceList, kind?: FileK
     }
   };
   await check(async () => {
-    const bytes = await readUserFile(file, file);
+    if (folderKind === 'services') return validateServices(await servicesInFolder(path), { check, result });
+    const bytes = await readServicesInput(path, file);
     result.kind ??= holdsKubernetesObjects(bytes)
       ? 'services'
       : detectKind(parseYamlDocuments(bytes, file), file);
@@ -96,6 +99,15 @@ export async function validateFile(name: string, prices: PriceList, kind?: FileK
   });
   result.errors.sort((a, b) => a.file.localeCompare(b.file) || (a.line ?? 0) - (b.line ?? 0));
   return result;
+}
+
+/** A folder without a recipe is taken for Kubernetes manifests, if it has files that kubectl would read. */
+function kindOfFolder(folder: string, given: FileKind | undefined): FileKind {
+  if (given !== undefined) return given === 'services' ? given : 'recipe';
+  if (existsSync(join(folder, 'recipe.yaml'))) return 'recipe';
+  const names = globSync('*', { cwd: folder });
+  const isManifest = (name: string): boolean => MANIFEST_FILE_NAME.test(name) && !name.startsWith('recipe.');
+  return names.some(isManifest) ? 'services' : 'recipe';
 }
 
 function isDirectory(path: string): boolean {
@@ -138,7 +150,8 @@ function detectKind(documents: readonly unknown[], file: string): FileKind {
 
 const VALIDATORS: Readonly<Record<FileKind, (validation: Validation) => Promise<unknown>>> = {
   zone: validateZone,
-  services: validateServices,
+  services: async (validation) =>
+    validateServices(await servicesWrittenIn(validation.bytes, validation.result.file), validation),
   recipe: ({ result: { file } }) => validateRecipe(file, IMAGE_FEATURES),
   context: async ({ bytes, result: { file } }) => {
     const { aws } = contextFromDocument(parsePath(file).name, parseYaml(bytes, file, contextSchema), file);
@@ -158,8 +171,10 @@ function warnOfMisspeltRegion(region: string): void {
   if (expected !== undefined) printWarning(`warning: region "${region}": expected ${expected}`);
 }
 
-async function validateServices({ bytes, check, result: { file } }: Validation): Promise<void> {
-  const written = await servicesWrittenIn(bytes, file);
+async function validateServices(
+  written: unknown,
+  { check, result: { file } }: Pick<Validation, 'check' | 'result'>,
+): Promise<void> {
   const services = await check(() => servicesFromDocument(written, file));
   const unvalidated = (written ?? {}) as ServicesSpec;
   await check(

@@ -1,5 +1,4 @@
 import { createReadStream } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
 import { printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -37,14 +36,31 @@ export async function readYamlFile(file: UserDocument, what: string, schema?: z.
   return parseYaml(await readUserFile(file, what), file, schema);
 }
 
-/** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */
-export const readUserFile = (path: string, what: string): Promise<Uint8Array> =>
-  buffer(createReadStream(path, { end: USER_INPUT_LIMITS.fileBytes })).catch(
-    (cause: NodeJS.ErrnoException) => {
-      const expected = MISSING[cause.code ?? ''] ?? 'a file that can be read';
-      throw new InvalidInput(what, [{ path: 'file', value: path, expected }], { cause });
-    },
-  );
+/** Reads a file or pipe until it exceeds the size limit, which is enough for its parser to reject it. */
+export const readUserFile = (
+  path: string,
+  what: string,
+  maxBytes: number = USER_INPUT_LIMITS.fileBytes,
+): Promise<Uint8Array> =>
+  readPastLimit(createReadStream(path, { end: maxBytes }), maxBytes).catch((cause: NodeJS.ErrnoException) => {
+    const expected = MISSING[cause.code ?? ''] ?? 'a file that can be read';
+    throw new InvalidInput(what, [{ path: 'file', value: path, expected }], { cause });
+  });
+
+/** Reads a stream to its end, or to the first chunk that exceeds `maxBytes`. */
+export async function readPastLimit(
+  stream: AsyncIterable<Uint8Array>,
+  maxBytes: number,
+): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of stream) {
+    chunks.push(chunk);
+    length += chunk.length;
+    if (length > maxBytes) break;
+  }
+  return Buffer.concat(chunks);
+}
 
 const MISSING: Readonly<Record<string, string>> = {
   ENOENT: 'a file that exists',

@@ -1,5 +1,4 @@
 import { stat } from 'node:fs/promises';
-import { buffer } from 'node:stream/consumers';
 import { printDeprecationWarning, printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { validateDocument } from '../../domain/input/line-numbers.ts';
@@ -15,13 +14,13 @@ import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/sp
 import { normalizeCommandLines } from '../../domain/services/spec/written-command-lines.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
-import { readUserFile, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
-import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
+import { readUserFile, readYamlFile, type UserDocument, readPastLimit } from '../input/yaml-file.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
 import { kubernetesObjectsIn, readKubernetesManifests } from '../zones/manifest-files.ts';
 import { holdsKubernetesObjects } from './manifests/read.ts';
 import { resolveManifestPaths, servicesInManifests, type ManifestOptions } from './manifests/services.ts';
+import { MAX_RENDERED_RESOURCES_BYTES } from '../../domain/zone/kubernetes/initial-resources.ts';
 
 /**
  * Reads `services.yml`, or a file or folder of Kubernetes manifests. `-` is the standard input.
@@ -36,15 +35,23 @@ export async function readServices(file: UserDocument, options: ManifestOptions 
     (found) => found.isDirectory(),
     () => false,
   );
-  if (isFolder)
-    return servicesFromDocument(
-      await servicesInManifests(await readKubernetesManifests(file, '.'), file, options),
-      file,
-    );
-  const bytes = file === '-' ? await buffer(process.stdin) : await readUserFile(file, 'the services');
-  const name = file === '-' ? 'the standard input' : file;
-  return servicesFromDocument(await servicesWrittenIn(bytes, name, options), name);
+  if (isFolder) return servicesFromDocument(await servicesInFolder(file, options), file);
+  const name = inputName(file);
+  return servicesFromDocument(await servicesWrittenIn(await readServicesInput(file), name, options), name);
 }
+
+/** Names a path, or `-`, in messages. */
+export const inputName = (file: string): string => (file === '-' ? 'the standard input' : file);
+
+/** Reads a file that may hold Kubernetes manifests, which have a higher size limit than other files. */
+export const readServicesInput = (file: string, what = 'the services'): Promise<Uint8Array> =>
+  file === '-'
+    ? readPastLimit(process.stdin, MAX_RENDERED_RESOURCES_BYTES)
+    : readUserFile(file, what, MAX_RENDERED_RESOURCES_BYTES);
+
+/** Parses a folder of Kubernetes manifests, for `servicesFromDocument`. */
+export const servicesInFolder = async (folder: string, options: ManifestOptions = {}): Promise<unknown> =>
+  servicesInManifests(await readKubernetesManifests(folder, '.'), folder, options);
 
 /** Parses a services file or Kubernetes manifests, for `servicesFromDocument`. */
 export async function servicesWrittenIn(
@@ -52,8 +59,7 @@ export async function servicesWrittenIn(
   file: string,
   options: ManifestOptions = {},
 ): Promise<unknown> {
-  // `parseYaml` refuses a file that was too large to be read whole.
-  if (bytes.length <= USER_INPUT_LIMITS.fileBytes && holdsKubernetesObjects(bytes))
+  if (holdsKubernetesObjects(bytes))
     return servicesInManifests(kubernetesObjectsIn(bytes, file), file, options);
   const written = parseYaml(bytes, file, servicesSchema);
   await resolveManifestPaths(written, file, options);

@@ -9,6 +9,7 @@ import {
   type KubernetesObject,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { decodeKubernetesManifest, isRecord, parseKubernetesManifests } from './manifest-text.ts';
+import { readPastLimit } from '../input/yaml-file.ts';
 
 export interface ObjectWithOrigin {
   readonly object: KubernetesObject;
@@ -42,6 +43,10 @@ export async function readKubernetesManifests(path: string, folder: string): Pro
 
 /** @param name that of the file, for error messages */
 export function kubernetesObjectsIn(bytes: Uint8Array, name: string): ObjectWithOrigin[] {
+  if (bytes.length > MAX_RENDERED_RESOURCES_BYTES) {
+    const expected = `a Kubernetes manifest that can be read: ${TOO_LARGE}`;
+    throw new InvalidInput(name, [{ path: 'file', value: name, expected }]);
+  }
   const documents = parseKubernetesManifests(decodeKubernetesManifest(bytes), name);
   return extractKubernetesObjects(
     documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
@@ -55,6 +60,9 @@ function withoutNulls(value: unknown): unknown {
   const entries = Object.entries(value).filter(([, item]) => item !== null);
   return Object.fromEntries(entries.map(([key, item]) => [key, withoutNulls(item)]));
 }
+
+/** The files of a folder that kubectl reads. */
+export const MANIFEST_FILE_NAME = /\.(ya?ml|json)$/;
 
 /** Resolves a path to a file, or to the manifests directly in a folder. A nonexistent path is tried as a glob. */
 async function filesAt(path: string, folder: string): Promise<string[]> {
@@ -71,7 +79,7 @@ async function filesAt(path: string, folder: string): Promise<string[]> {
       files.push(match);
       continue;
     }
-    const names = (await readdir(match)).filter((name) => /\.(ya?ml|json)$/.test(name));
+    const names = (await readdir(match)).filter((name) => MANIFEST_FILE_NAME.test(name));
     for (const file of names.toSorted(byBytes).map((name) => join(match, name)))
       if (!(await isFolder(file))) files.push(file);
   }
@@ -98,14 +106,12 @@ async function readBytes(file: string): Promise<Uint8Array> {
 async function download(url: string): Promise<Uint8Array> {
   const response = await fetch(url, { signal: AbortSignal.timeout(120_000) });
   if (!response.ok) throw new Error(`the server answered ${response.status} ${response.statusText}`);
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
-    length += chunk.length;
-    if (length > MAX_RENDERED_RESOURCES_BYTES) throw new Error(TOO_LARGE);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const bytes = await readPastLimit(
+    (response.body ?? []) as AsyncIterable<Uint8Array>,
+    MAX_RENDERED_RESOURCES_BYTES,
+  );
+  if (bytes.length > MAX_RENDERED_RESOURCES_BYTES) throw new Error(TOO_LARGE);
+  return bytes;
 }
 
 export interface DocumentWithOrigin {

@@ -31,7 +31,9 @@ export function decodeKubernetesManifest(bytes: Uint8Array): string {
 export function parseKubernetesManifests(text: string, file: string): KubernetesManifestDocument[] {
   const documents: KubernetesManifestDocument[] = [];
   let line = 1;
-  for (const part of text.replaceAll('\r\n', '\n').split(/(?<=\n)(?=---\s)/)) {
+  for (const written of text.replaceAll('\r\n', '\n').split(/(?<=\n)(?=---\s)/)) {
+    // Files from Windows keep their byte order marks when they are joined.
+    const part = written.replace(/^(---.*\n)\ufeff/, '$1');
     const lineAt = lineCounter(part, line);
     try {
       for (const { value, offset } of jsonStream(part) ?? yamlStream(part))

@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { withSchemaLine } from '../../clients/project/templates.ts';
 import { runInProcess } from './in-process.ts';
+import { asYaml, deployment, object } from '../services/manifest-fixtures.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const home = mkdtempSync(join(tmpdir(), 'validate-'));
@@ -180,4 +181,25 @@ test('init refuses a misspelt region, and a list whose second item would name th
 test('dashboard accepts --port 0, as its help says', () => {
   const dashboard = buildProgram().commands.find((command) => command.name() === 'dashboard');
   assert.equal(dashboard?.options.find(({ long }) => long === '--port')?.parseArg?.('0', 1), 0);
+});
+
+test('Kubernetes manifests are read from a folder, and from the standard input', async () => {
+  const folder = dirname(file('k8s/web.yaml', asYaml([deployment('web')])));
+  assert.partialDeepStrictEqual(await validate(folder), {
+    valid: true,
+    files: [{ file: folder, kind: 'services' }],
+  });
+  file('k8s/port.yaml', asYaml([object('ConfigMap', 'web', { data: { PORT: 8080 } })]));
+  assert.match((await validate(folder)).stdout, /port.yaml, line 1 \(ConfigMap web\): data.PORT: 8080/);
+
+  const piped = (input) =>
+    spawnSync(process.execPath, [join(ROOT, 'bin/cli.mjs'), 'validate', '-'], { input, encoding: 'utf8' });
+  assert.equal(piped(asYaml([deployment('web')])).stdout, 'the standard input: valid services file\n');
+  const endless = spawnSync(
+    'sh',
+    ['-c', 'yes "apiVersion: v1" | "$0" bin/cli.mjs validate -', process.execPath],
+    { cwd: ROOT, encoding: 'utf8' },
+  );
+  assert.match(endless.stdout, /larger than 64 MiB/);
+  assert.equal(endless.status, 2);
 });

@@ -10,7 +10,10 @@ import type { CliCommand } from '../shared/command.ts';
 export function addValidateCommand(program: CliCommand): void {
   program
     .command('validate')
-    .argument('<files...>', 'zone, services, recipe, context or PKI catalog files, or recipe folders')
+    .argument(
+      '<files...>',
+      'zone, services, recipe, context, PKI catalog or Kubernetes manifest files, their folders, or -',
+    )
     .addOption(new Option('--kind <kind>', 'kind of all the files (default: detected)').choices(FILE_KINDS))
     .option('--prices <file>', 'price list for the cost of a zone (default: the built-in one)')
     .description('check files offline, and show the machines and cost of a zone')

@@ -6,7 +6,16 @@ import { podNeedsOf } from '../../../domain/services/plan/zone-rules.ts';
 import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-resources.ts';
 import { isAnnotatedToKeep } from '../../../domain/zone/kubernetes/resource-secrets.ts';
 import { parseIn, refusal, type ManifestObject } from './read.ts';
-import { isUsedBy, mapAt, mapReferences, podSpecIn, selects, targets } from './references.ts';
+import {
+  indexWorkloads,
+  mapAt,
+  mapReferences,
+  podSpecIn,
+  selects,
+  targets,
+  usedBy,
+  isConfiguration,
+} from './references.ts';
 import { rolloutOf, type DeploymentRollout } from './rollout.ts';
 import {
   MAX_BUNDLE_BYTES,
@@ -15,6 +24,7 @@ import {
   type ServiceDeployment,
 } from '../../../domain/services/spec/deployment.ts';
 import type { ListedObject } from '../../../domain/resources/service-objects.ts';
+import { StartOrder } from './start-order.ts';
 
 export interface ServiceFromManifests extends Omit<DeploymentRollout, 'template'> {
   readonly from: ServiceDeployment;
@@ -41,8 +51,6 @@ const FIRST = [
 const rankOf = ({ object }: ManifestObject): number =>
   FIRST.includes(object.kind) ? FIRST.indexOf(object.kind) : FIRST.length;
 
-const isConfiguration = ({ apiVersion, kind }: KubernetesObject): boolean =>
-  apiVersion === 'v1' && ['ConfigMap', 'Secret'].includes(kind);
 /** One without data is filled at run time, by the application or a controller. */
 const hasFixedData = (object: KubernetesObject): boolean =>
   object['type'] !== 'kubernetes.io/service-account-token' &&
@@ -56,11 +64,10 @@ const mayHoldData = (object: KubernetesObject): boolean =>
   (isConfiguration(object) && !hasFixedData(object));
 
 export class Application {
-  readonly #services: ReadonlyMap<string, ManifestObject>;
-  readonly #others: readonly ManifestObject[];
-  readonly #workloads: readonly ManifestObject[];
+  /** By Deployment, in the order of the manifests: the objects that go with it. */
+  readonly #objects = new Map<ManifestObject, ManifestObject[]>();
+  readonly #startOrder: StartOrder;
   readonly #key: string | undefined;
-  readonly #configurations = new Map<ManifestObject, string>();
 
   /**
    * @param services the Deployment of each service, which is among `objects`
@@ -71,9 +78,15 @@ export class Application {
     services: ReadonlyMap<string, ManifestObject>,
     key: string | undefined,
   ) {
-    this.#services = services;
-    this.#others = objects.filter((one) => ![...services.values()].includes(one));
-    this.#workloads = objects.filter(({ object }) => podSpecIn(object));
+    for (const deployment of services.values()) this.#objects.set(deployment, []);
+    const workloadsOf = indexWorkloads(objects);
+    for (const one of objects.filter((other) => !this.#objects.has(other))) {
+      // An object that only the Deployments of some services need is theirs. All services share the rest.
+      const users = workloadsOf(one);
+      const isShared = users.length === 0 || users.some((user) => !this.#objects.has(user));
+      for (const user of isShared ? this.#objects.keys() : users) this.#objects.get(user)?.push(one);
+    }
+    this.#startOrder = new StartOrder(services, (deployment) => this.#beside(deployment));
     this.#key = key;
   }
 
@@ -85,16 +98,17 @@ export class Application {
         metadata: { name },
       },
     } = deployment;
-    const own = this.#others.filter((one) => this.#belongsTo(deployment, one));
-    const beside = own.filter((one) => one.namespace === namespace);
+    const own = this.#objects.get(deployment) ?? [];
+    const beside = this.#beside(deployment);
     const { template, ...rollout } = rolloutOf(deployment, beside);
-    const used = beside.filter(
-      ({ object }) => isConfiguration(object) && hasFixedData(object) && isUsedBy(deployment.object, object),
+    const used = usedBy(deployment.object, beside).filter(
+      ({ object }) => isConfiguration(object) && hasFixedData(object),
     );
     const copies = new Map(
       used.map((one) => [`${one.object.kind} ${one.object.metadata.name}`, this.#copyOf(one)]),
     );
-    const all = [...own, ...copies.values()].toSorted((a, b) => rankOf(a) - rankOf(b));
+    const copied = new Set(copies.values());
+    const all = [...own, ...copied].toSorted((a, b) => rankOf(a) - rankOf(b));
     const objects = all.map(({ object }) => object);
     const salt = this.#key && this.#keyedHash(objects);
     const bundle = stringifyExactJson({ objects, salt });
@@ -113,23 +127,16 @@ export class Application {
       name,
       namespace,
       template: { metadata: this.#withKeyedChecksums(template.metadata), spec },
-      objects: all.map((one) => this.#listed(one, own.includes(one) ? roleOf(one, deployment) : 'copy')),
+      objects: all.map((one) => this.#listed(one, copied.has(one) ? 'copy' : roleOf(one, deployment))),
       bundle: hash('sha256', bundle),
-      after: [...this.#services].flatMap(([service, other]) =>
-        this.#evidenceOfCalls(deployment, other) > this.#evidenceOfCalls(other, deployment) ? service : [],
-      ),
+      after: this.#startOrder.servicesBefore(deployment),
     };
     return { ...rollout, from, bundle };
   }
 
-  /** An object that only the Deployments of other services need is theirs. All services share the rest. */
-  #belongsTo(deployment: ManifestObject, { object, namespace }: ManifestObject): boolean {
-    const users = this.#workloads.filter(
-      (one) =>
-        one.namespace === namespace &&
-        (isUsedBy(one.object, object) || selects(object, one.object) || targets(object, one.object)),
-    );
-    return users.length === 0 || users.some((one) => one === deployment || this.#others.includes(one));
+  /** The objects of a Deployment that are in its namespace. */
+  #beside(deployment: ManifestObject): ManifestObject[] {
+    return this.#objects.get(deployment)?.filter(({ namespace }) => namespace === deployment.namespace) ?? [];
   }
 
   /** Each version of the pods reads a copy of its own, so a new configuration never reaches the old ones. */
@@ -172,31 +179,6 @@ export class Application {
       /checksum/i.test(key) ? this.#keyedHash(value) : value,
     ]);
     return { ...metadata, annotations: Object.fromEntries(entries) };
-  }
-
-  /** 2 if the caller's configuration has a Service of the callee as an address, 1 if it only has that word, else 0. */
-  #evidenceOfCalls(caller: ManifestObject, callee: ManifestObject): number {
-    const text = this.#configurations.get(caller) ?? this.#configurationOf(caller);
-    this.#configurations.set(caller, text);
-    const names = this.#others
-      .filter((one) => roleOf(one, callee) === 'service')
-      .map(({ object }) => object.metadata.name.replaceAll(/\W/g, '\\$&'));
-    if (names.length === 0) return 0;
-    const word = String.raw`(?<![\w-])(${names.join('|')})(?![\w-])`;
-    const address = String.raw`(//|@|(host|addr|server)\w*\W+(value\W+)?)${word}|${word}:\d`;
-    return [word, address].filter((pattern) => new RegExp(pattern, 'i').test(text)).length;
-  }
-
-  #configurationOf({ object: deployment }: ManifestObject): string {
-    const entries = this.#others
-      .filter(({ object }) => isConfiguration(object) && isUsedBy(deployment, object))
-      .flatMap(({ object }) =>
-        Object.entries(mapAt(object, 'data')).map(
-          ([key, value]) =>
-            `${key} ${Buffer.from(String(value), object.kind === 'Secret' ? 'base64' : 'utf8').toString()}`,
-        ),
-      );
-    return [stringifyExactJson(podSpecIn(deployment)), ...entries].join('\n');
   }
 
   #keyedHash(value: unknown): string {

@@ -5,28 +5,35 @@ import { InvalidInput } from '../../../domain/errors.ts';
 import { objectKey } from '../../../domain/services/spec/deployment.ts';
 import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-resources.ts';
 import type { ObjectWithOrigin } from '../../zones/manifest-files.ts';
-import { decodeKubernetesManifest, isRecord } from '../../zones/manifest-text.ts';
+import { decodeKubernetesManifest, isRecord, parseKubernetesManifests } from '../../zones/manifest-text.ts';
 import { mapAt } from './references.ts';
 import { parse } from '../../../domain/input/parse.ts';
+import { printable } from '../../../domain/text/printable.ts';
+import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
 
 export interface ManifestObject extends ObjectWithOrigin {
   readonly namespace: string;
 }
 
-/** No service can be named `apiVersion`. JSON has no indentation to tell a top-level key by, so it needs a `kind` too. */
+/** Tells Kubernetes manifests from a services file, in which no service can be named `apiVersion`. */
 export function holdsKubernetesObjects(bytes: Uint8Array): boolean {
   const text = decodeKubernetesManifest(bytes);
-  return (
-    /^["']?apiVersion["']?\s*:/m.test(text) ||
-    [/^\s*\{/, /"apiVersion"\s*:/, /"kind"\s*:/, /"metadata"\s*:\s*\{/].every((part) => part.test(text))
-  );
+  if (/^["']?apiVersion["']?\s*:/m.test(text)) return true;
+  if (!/apiVersion["']?\s*:/.test(text)) return false;
+  try {
+    return parseKubernetesManifests(text, '').some(({ value }) => isRecord(value) && 'apiVersion' in value);
+  } catch (error) {
+    if (!(error instanceof InvalidInput)) throw error;
+    // Either reader reports the syntax error, so a guess is enough.
+    return [/^\s*\{/, /"kind"\s*:/, /"metadata"\s*:\s*\{/].every((part) => part.test(text));
+  }
 }
 
 export const isDeployment = ({ object }: ObjectWithOrigin): boolean =>
   object.kind === 'Deployment' && object.apiVersion === 'apps/v1';
 
 export const labelOf = ({ object, origin }: ObjectWithOrigin): string =>
-  `${origin} (${object.kind} ${object.metadata.name})`;
+  printable(`${origin} (${object.kind} ${object.metadata.name})`);
 
 export const refusal = (
   one: ObjectWithOrigin,
@@ -67,7 +74,7 @@ export function applicationObjects(
     } = one.object;
     const key = objectKey({ apiVersion, kind, name, namespace });
     const twin = byKey.get(key);
-    if (twin && JSON.stringify(twin.object) !== JSON.stringify(withData(one)))
+    if (twin && stringifyExactJson(twin.object) !== stringifyExactJson(withData(one)))
       throw refusal(one, 'metadata.name', name, `an object that ${twin.origin} does not define too`);
     byKey.set(key, { ...one, namespace, object: withData(one) });
   }

@@ -10,6 +10,9 @@ export const mapAt = (value: unknown, path: string): Record<string, unknown> => 
   return isRecord(found) ? found : {};
 };
 
+export const isConfiguration = ({ apiVersion, kind }: KubernetesObject): boolean =>
+  apiVersion === 'v1' && ['ConfigMap', 'Secret'].includes(kind);
+
 /** The kind that a field of a pod spec names, by the field and its parent. */
 const REFERRED_KINDS: Readonly<Record<string, string>> = {
   'configMap.name': 'ConfigMap',
@@ -40,25 +43,76 @@ export const podSpecIn = (object: KubernetesObject): unknown =>
     .map((path) => valueAt(object, path))
     .find((spec) => valueAt(spec, 'containers') !== undefined);
 
-/** Whether the pods of `workload` use the object, which is in the same namespace. */
-export function isUsedBy(workload: KubernetesObject, { kind, metadata }: KubernetesObject): boolean {
+/** The objects that the pods of a workload use, each as its kind and name. */
+function referencesOf(workload: KubernetesObject): Set<string> {
   const used = new Set<string>();
-  mapReferences(podSpecIn(workload), (one, name) => (used.add(`${one} ${name}`), name));
-  return used.has(`${kind} ${metadata.name}`);
+  mapReferences(podSpecIn(workload), (kind, name) => (used.add(`${kind} ${name}`), name));
+  return used;
 }
+
+/** Keeps the objects that the pods of `workload` use. All are in its namespace. */
+export function usedBy<T extends Placed>(workload: KubernetesObject, objects: readonly T[]): T[] {
+  const used = referencesOf(workload);
+  return objects.filter(({ object }) => used.has(`${object.kind} ${object.metadata.name}`));
+}
+
+/** The labels by which a Service or disruption budget selects pods. */
+function selectorOf(object: KubernetesObject): [string, unknown][] {
+  const path = { Service: 'spec.selector', PodDisruptionBudget: 'spec.selector.matchLabels' }[object.kind];
+  return Object.entries(path ? mapAt(object, path) : {});
+}
+
+const podLabelsOf = (workload: KubernetesObject): Record<string, unknown> =>
+  mapAt(workload, 'spec.template.metadata.labels');
 
 /** Whether a Service or disruption budget selects the pods of a workload in its namespace. */
 export function selects(object: KubernetesObject, workload: KubernetesObject): boolean {
-  const path = { Service: 'spec.selector', PodDisruptionBudget: 'spec.selector.matchLabels' }[object.kind];
-  const [wanted, labels] = [
-    Object.entries(path ? mapAt(object, path) : {}),
-    mapAt(workload, 'spec.template.metadata.labels'),
-  ];
+  const [wanted, labels] = [selectorOf(object), podLabelsOf(workload)];
   return wanted.length > 0 && wanted.every(([key, value]) => labels[key] === value);
 }
 
+const scaleTargetsOf = (object: KubernetesObject): Record<string, unknown>[] =>
+  ['spec.scaleTargetRef', 'spec.targetRef'].map((path) => mapAt(object, path));
+
 /** Whether an autoscaler of any kind names a workload in its namespace as its target. */
 export const targets = (object: KubernetesObject, { kind, metadata }: KubernetesObject): boolean =>
-  ['spec.scaleTargetRef', 'spec.targetRef']
-    .map((path) => mapAt(object, path))
-    .some((target) => target['name'] === metadata.name && (target['kind'] ?? 'Deployment') === kind);
+  scaleTargetsOf(object).some(
+    (target) => target['name'] === metadata.name && (target['kind'] ?? 'Deployment') === kind,
+  );
+
+interface Placed {
+  readonly object: KubernetesObject;
+  readonly namespace: string;
+}
+
+/** Returns a function that finds the workloads which use an object, or which the object selects or scales. */
+export function indexWorkloads<T extends Placed>(objects: readonly T[]): (one: Placed) => T[] {
+  const index = new Map<string, T[]>();
+  for (const one of objects.filter(({ object }) => podSpecIn(object))) {
+    const keys = [
+      ['named', one.object.metadata.name],
+      ...[...referencesOf(one.object)].map((reference) => ['uses', reference]),
+      ...Object.entries(podLabelsOf(one.object)).map((label) => ['labelled', ...label]),
+    ];
+    for (const key of keys.map((parts) => [one.namespace, ...parts].join(' '))) {
+      const workloads = index.get(key) ?? [];
+      workloads.push(one);
+      index.set(key, workloads);
+    }
+  }
+  return ({ object, namespace }) => {
+    const find = (...parts: unknown[]): T[] => index.get([namespace, ...parts].join(' ')) ?? [];
+    // Labels such as "app.kubernetes.io/instance" are on every workload, so start from the rarest.
+    const [labelled = []] = selectorOf(object)
+      .map((label) => find('labelled', ...label))
+      .toSorted((a, b) => a.length - b.length);
+    const named = scaleTargetsOf(object).flatMap(({ name }) => find('named', name));
+    return [
+      ...new Set([
+        ...find('uses', object.kind, object.metadata.name),
+        ...labelled.filter((one) => selects(object, one.object)),
+        ...named.filter((one) => targets(object, one.object)),
+      ]),
+    ];
+  };
+}

@@ -10,7 +10,7 @@ import {
 import { MAX_INSTANCES } from '../../../domain/services/spec/strategy.ts';
 import { wholeNumber } from '../../../domain/zone/spec/fields.ts';
 import { parseIn, refusal, type ManifestObject } from './read.ts';
-import { isUsedBy, targets, valueAt } from './references.ts';
+import { targets, usedBy, valueAt } from './references.ts';
 
 const countOrPercentage = z
   .union([z.int().min(0), z.string().regex(/^\d+%$/)], { error: 'a number, or a percentage such as "25%"' })
@@ -84,7 +84,7 @@ export function rolloutOf(deployment: ManifestObject, beside: readonly ManifestO
 function assertCanRunTwice(deployment: ManifestObject, beside: readonly ManifestObject[]): void {
   const problem = systemNamespaceProblem(deployment.namespace);
   if (problem !== undefined) throw refusal(deployment, 'metadata.namespace', deployment.namespace, problem);
-  for (const one of beside.filter(({ object }) => isUsedBy(deployment.object, object))) {
+  for (const one of usedBy(deployment.object, beside)) {
     const expected = unshareableClaimProblem(one.object['spec']);
     if (expected !== undefined)
       throw refusal(

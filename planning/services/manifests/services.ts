@@ -9,6 +9,7 @@ import { readKubernetesManifests, type ObjectWithOrigin } from '../../zones/mani
 import { Application } from './application.ts';
 import { applicationObjects, isDeployment, labelOf, refusal, type ManifestObject } from './read.ts';
 import { mapAt } from './references.ts';
+import { assertWellFormed } from './checks.ts';
 
 export interface ManifestOptions {
   /** For objects that name none. */
@@ -71,7 +72,8 @@ export async function resolveManifestPaths(
         throw new InvalidInput(file, [{ path: `${service}.from`, value: path, expected }]);
       }),
     );
-    for (const one of deployments.filter((other) => ![...chosen.values()].includes(other)))
+    const taken = new Set(chosen.values());
+    for (const one of deployments.filter((other) => !taken.has(other)))
       printWarning(`note: ${labelOf(one)} is applied as it is, because no service names it`);
     await complete(services, objects, chosen, file, options);
   }
@@ -85,6 +87,7 @@ async function complete(
   file: string,
   { bundles }: ManifestOptions,
 ): Promise<Written> {
+  assertWellFormed(objects);
   const key = objects.some(({ object }) => object.kind === 'Secret') ? await bundles?.digestKey() : undefined;
   const application = new Application(objects, services, key);
   await validateAll(
