@@ -18,6 +18,7 @@ import {
   read,
   service,
 } from '../services/manifest-fixtures.ts';
+import { withWarningsSentTo } from '../../connections/deprecation.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'manifests-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -240,4 +241,68 @@ test("an object with Helm's keep annotation is marked to stay when its service i
     kept: true,
     other: false,
   });
+});
+
+test('a key that only holds a YAML anchor is ignored with a warning', async () => {
+  const warnings = [];
+  const objects = [{ 'x-labels': { app: 'web' }, ...deployment('web') }];
+  const services = await withWarningsSentTo(
+    (line) => warnings.push(line),
+    () => read(objects),
+  );
+  assert.deepEqual(services, await read([deployment('web')]));
+  assert.match(warnings.join(), /x-labels is ignored; kubectl refuses it/);
+});
+
+test('a services file that mentions apiVersion is still a services file', async () => {
+  const containers = [
+    { name: 'web', image: 'web:1', port: 80, environment: { apiVersion: 'v1', kind: 'Pod' } },
+  ];
+  for (const text of [JSON.stringify({ web: { containers } }), asYaml([{ web: { containers } }])])
+    assert.equal(
+      (await readServices(file('services.yml', text))).web.containers[0].environment.apiVersion,
+      'v1',
+    );
+});
+
+test('manifests have one size limit, and a bad --namespace is named', async () => {
+  const padded = (megabytes) => `# ${'x'.repeat(megabytes * 2 ** 20)}\n${asYaml([deployment('web')])}`;
+  assert.ok((await readServices(file('large.yaml', padded(5)))).web);
+  await assert.rejects(
+    readServices(file('large.yaml', asYaml([deployment('web')]) + padded(64))),
+    /larger than 64 MiB/,
+  );
+  await assert.rejects(read([deployment('web')], { namespace: 'Shop Prod' }), /--namespace: "Shop Prod"/);
+});
+
+test('a name cannot add a line to a plan', async () => {
+  const role = object('ClusterRole', 'reader\n\nshop: no change', {}, 'rbac.authorization.k8s.io/v1');
+  const zone = applied(await read([deployment('web')]));
+  const text = formatServicesApplyPlan(plan(await read([deployment('web'), role]), zone), {
+    ...ZONE,
+    ...zone,
+  });
+  assert.match(text, /apply +ClusterRole reader\\n\\nshop: no change/);
+  assert.doesNotMatch(text, /^\s*shop: no change/m);
+});
+
+test('a plan shows the part of a long value that changes', async () => {
+  const options = Array.from({ length: 20 }, (_, at) => `--option-${at}`);
+  const version = (mode) =>
+    read([deployment('web', { container: { args: [...options, `--payments=${mode}`, ...options] } })]);
+  const zone = applied(await version('sandbox'));
+  const text = formatServicesApplyPlan(plan(await version('live'), zone), { ...ZONE, ...zone });
+  assert.match(text, /args: ….{0,30}"--payments=sandbox".{0,30}… → ….{0,30}"--payments=live".{0,30}…$/m);
+});
+
+test('each of 1,000 Deployments with a common label gets only its own objects, and starts after the one that it calls', async () => {
+  const objects = Array.from({ length: 1_000 }, (_, at) =>
+    application(`app${at}`, { labels: { release: 'shop', app: `app${at}` }, colour: `http://app${at + 1}` }),
+  );
+  const services = await read(objects.flat());
+  for (const at of [0, 10, 998]) {
+    const name = `app${at}`;
+    assert.deepEqual(objectsOf(services[name]), [`Secret ${name}`, `ConfigMap ${name}`, `Service ${name}`]);
+    assert.deepEqual(services[name].from.after, [`app${at + 1}`]);
+  }
 });

@@ -1,7 +1,7 @@
 /** Compares two specifications of a service. */
 import { rewordForDisplay } from '../../compat/display-text.ts';
 import { isEqualJson } from '../../hash.ts';
-import { printableJson } from '../../text/printable.ts';
+import { printableJson, printable } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
 /** A value that differs between two service specifications. `before` or `after` is absent if it is not set there. */
@@ -57,13 +57,36 @@ export const specDifferenceLines = (before: ServiceSpec | undefined, after: Serv
         ({ path, ...values }) => `${path}: ${valueText(values.before)} → ${valueText(values.after)}`,
       );
 
-/** The lines of `changesText` as they are shown to users. */
+/** The differences as they are shown to users. Of a long value, they show the part that differs. */
 export const displayedSpecDifferences = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
-  specDifferenceLines(before, after).map(rewordForDisplay);
+  (before === undefined ? [] : specDifferences(before, after)).map(({ path, ...values }) => {
+    const texts = differingParts(fullText(values.before), fullText(values.after));
+    return rewordForDisplay(`${printable(path)}: ${texts.join(' → ')}`);
+  });
+
+/** Characters that are shown on each side of a difference. */
+const CONTEXT_LENGTH = 30;
+const MAX_SHOWN_LENGTH = 2_000;
+
+function differingParts(before: string, after: string): string[] {
+  if (Math.max(before.length, after.length) <= MAX_VALUE_LENGTH) return [before, after];
+  const shorter = Math.min(before.length, after.length);
+  let [sameStart, sameEnd] = [0, 0];
+  while (sameStart < shorter && before[sameStart] === after[sameStart]) sameStart++;
+  while (sameStart + sameEnd < shorter && before.at(-1 - sameEnd) === after.at(-1 - sameEnd)) sameEnd++;
+  const [cutStart, cutEnd] = [Math.max(0, sameStart - CONTEXT_LENGTH), Math.max(0, sameEnd - CONTEXT_LENGTH)];
+  return [before, after].map((text) => {
+    const part = `${cutStart > 0 ? '…' : ''}${text.slice(cutStart, text.length - cutEnd)}${cutEnd > 0 ? '…' : ''}`;
+    const hidden = part.length - MAX_SHOWN_LENGTH;
+    return hidden > 0 ? `${part.slice(0, MAX_SHOWN_LENGTH)}… (${hidden} more characters)` : part;
+  });
+}
+
+const fullText = (value: unknown): string => (value === undefined ? 'nothing' : printableJson(value));
 
 const MAX_VALUE_LENGTH = 100;
 
 function valueText(value: unknown): string {
-  const text = value === undefined ? 'nothing' : printableJson(value);
+  const text = fullText(value);
   return text.length > MAX_VALUE_LENGTH ? `${text.slice(0, MAX_VALUE_LENGTH)}…` : text;
 }

@@ -9,6 +9,7 @@ import {
   type ListedObject,
   type ServiceObjects,
 } from '../../resources/service-objects.ts';
+import { printable } from '../../text/printable.ts';
 
 export interface FormerObjects {
   /** The objects of the manifests that were applied last. */
@@ -79,7 +80,7 @@ export function objectChangeLines(
         ({ kind, namespace, name }) =>
           `${kind} ${namespace === (wanted ?? former)?.namespace || namespace === SERVICES_NAMESPACE ? '' : `${namespace}/`}${name}`,
       );
-    return names.length === 0 ? [] : [`${verb.padEnd(11)}${names.join(', ')}${remark}`];
+    return names.length === 0 ? [] : [`${verb.padEnd(11)}${printable(names.join(', '))}${remark}`];
   };
   return [
     ...(wanted ? [`namespace  ${wanted.namespace}`] : []),
