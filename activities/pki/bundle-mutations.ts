@@ -4,13 +4,11 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { serviceName } from '../../domain/services/spec/attributes.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { parseObjectJson, readObject } from '../cloud/store/objects.ts';
-import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 import { deliverToBorders } from './backup-key-mutations.ts';
-import { bundleKey, bundlesDeliveryId, MAX_BUNDLE_BYTES } from '../../domain/services/spec/deployment.ts';
-import { serviceObjectsSchema } from '../../domain/resources/service-objects.ts';
+import { bundleKey, bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
+import { openBundle } from '../cloud/store/bundles.ts';
 
 interface Delivery {
   readonly zone: string;
@@ -30,24 +28,12 @@ export const bundleMutations = (
       const signal = Context.current().cancellationSignal;
       const texts: string[] = [];
       for (const digest of new Set([wanted ?? [], former ?? []].flat())) {
-        const name = {
-          bucket,
-          key: bundleKey(parse(serviceObjectsSchema.shape.bundle, digest, 'the bundle')),
-        };
-        const stored = await readObject(clients.s3, name, signal, 2 * MAX_BUNDLE_BYTES);
-        if (stored)
-          texts.push(
-            await decryptWithKmsDataKey(
-              clients.kms,
-              parseObjectJson(stored.text, name),
-              `${bucket}/${name.key}`,
-              signal,
-            ),
-          );
+        const text = await openBundle(clients, bucket, digest, signal);
+        if (text !== undefined) texts.push(text);
         else if (digest === wanted)
           throw new ZonewrightError(
             'InvalidInput',
-            `Cannot read the manifests of "${service}": the zone store has no "${name.key}"; apply their file again`,
+            `Cannot read the manifests of "${service}": the zone store has no "${bundleKey(digest)}"; apply their file again`,
           );
       }
       const id = bundlesDeliveryId(parse(serviceName, service, 'the service'));

@@ -20,6 +20,8 @@ import { keyProblemOf } from '../../planning/secrets/sealing.ts';
 import { encryptWithKms } from '../../planning/secrets/store.ts';
 import { requireReplica } from './replica.ts';
 import { refusal, type Import } from './import-job.ts';
+import { BUNDLES_FOLDER } from '../../domain/services/spec/deployment.ts';
+import { openSealedText, sealText } from '../../planning/secrets/resource-secrets.ts';
 
 async function decrypt(
   { kms }: AwsClients,
@@ -69,6 +71,10 @@ export async function putBackDocuments(
   const manifest = manifestOfRecoverySet(set);
   for (const document of [...sharedDocuments(set), ...(zoneState ? zoneDocuments(set) : [])]) {
     const { key, sealed } = document;
+    if (sealed && key.startsWith(BUNDLES_FOLDER)) {
+      await putBackBundle(job, document, sealed.place, report);
+      continue;
+    }
     const text = await sealedForBucket(job, document);
     const tags = ownerTagsOfDocument(manifest, key);
     const existing = await readTextWithEtag(job.aws, job.bucket, key);
@@ -84,6 +90,36 @@ export async function putBackDocuments(
     report[isResealed ? 'resealed' : 'kept'].push(key);
   }
   return report;
+}
+
+/**
+ * Puts back the manifests of a service. Their cipher authenticates the bucket's name, so they are decrypted and sealed
+ * again. A bundle is named by its content, so a stored one that does not open can be replaced without a loss.
+ */
+async function putBackBundle(
+  job: Import,
+  { key, text }: RecoveryDocument,
+  sealedFor: string,
+  report: DocumentsReport,
+): Promise<void> {
+  const place = `${job.bucket}/${key}`;
+  const open = (document: string, at: string): Promise<string | undefined> =>
+    openSealedText(document, at, (dataKey) => decrypt(job.aws, dataKey, at, SECRETS_KMS_KEY_ALIAS)).catch(
+      (error: unknown) => {
+        if (!isUndecryptable(error)) throw error;
+        return undefined;
+      },
+    );
+  const existing = await readTextWithEtag(job.aws, job.bucket, key);
+  if (existing && (await open(existing.text, place)) !== undefined) {
+    report.kept.push(key);
+    return;
+  }
+  const content = await open(text, sealedFor);
+  if (content === undefined) report.warnings.push(`The backup's copy of "${key}" is damaged`);
+  else if (await putIfUnchanged(job, key, await sealText(job.aws, content, place), {}, existing?.etag))
+    report[existing ? 'resealed' : 'restored'].push(key);
+  else report.kept.push(key);
 }
 
 /**

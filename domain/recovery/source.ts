@@ -42,6 +42,15 @@ export interface RecoverySource {
   readonly secrets: SecretVersionsByName;
 }
 
+/** The last committed version of each service at the time of the backup. */
+export const committedServicesOf = (set: RecoverySet): ServicesSpec =>
+  Object.fromEntries(
+    Object.entries(servicesOfRecoverySet(set).services).map(([service, recorded]) => [
+      service,
+      committedVersionOf(withCommittedVersion(recorded, revisionsOfRecoverySet(set, service))).spec,
+    ]),
+  );
+
 /** @throws {ZonewrightError} `InvalidInput` unless the backup exists, is proven and has a recovery set */
 export async function readRecoverySource(
   store: RecoveryStore,
@@ -55,12 +64,7 @@ export async function readRecoverySource(
       backup.backup,
       `it has no recovery set, because a release before 0.3.0 took it. Only "zonewright etcd restore ${zone}" can use it; take a new backup with "zonewright etcd backup ${zone}"`,
     );
-  const services = Object.fromEntries(
-    Object.entries(servicesOfRecoverySet(set).services).map(([service, recorded]) => [
-      service,
-      committedVersionOf(withCommittedVersion(recorded, revisionsOfRecoverySet(set, service))).spec,
-    ]),
-  );
+  const services = committedServicesOf(set);
   const specs = Object.values(services);
   const names = [
     ...specs.flatMap((spec) => (spec.secrets ?? []).map((secret) => secret.name)),

@@ -44,6 +44,11 @@ import { startCloud, type Cloud } from './emulator.ts';
 import { recordServices } from './known-machine.ts';
 import { createSealingKey, loseSealingKey, replaceBucket, replaceSealingKey } from './lost-store.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-handler.ts';
+import { uploadSealed } from '../../planning/secrets/resource-secrets.ts';
+import { openBundle } from '../../activities/cloud/store/bundles.ts';
+import { recoveryKeyQueries } from '../../activities/pki/recovery-key-queries.ts';
+import { bundleKey } from '../../domain/services/spec/deployment.ts';
+import { application, read as readManifests } from '../services/manifest-fixtures.ts';
 
 const { bucket } = zoneFacts();
 const manifest = { ...activeZone({}, '2026-01-01T00:00:00.000Z'), region: REGION };
@@ -61,6 +66,9 @@ const CA = { bucket, prefix: `zones/${zone}/pki`, zone: domain, profile: 'etcd' 
 const CA_KEY = `${CA.prefix}/etcd/key.sealed`;
 const RESOURCES = '{"objects":[]}';
 const RESOURCES_KEY = `resources/${hash('sha256', RESOURCES)}.json`;
+const bundles = new Map();
+const { from } = (await readManifests(application('web'), { texts: bundles })).web;
+const BUNDLE_KEY = bundleKey(from.bundle);
 const caInput = { owner: uniqueOwner('pki/etcd'), plan: CA };
 const { signal } = new AbortController();
 const home = mkdtempSync(join(tmpdir(), 'zonewright-replica-'));
@@ -149,12 +157,13 @@ async function storeZone(): Promise<void> {
   await put(manifestKey(zone), { ...manifest, made, facts: { ...manifest.facts, resources } });
   await put(RESOURCES_KEY, RESOURCES);
   await put('secrets/token.json', { format: 1, values: [await secretValue('a1b2c3d4e5f6', PASSWORD)] });
+  await uploadSealed(cloud.clients, bucket, BUNDLE_KEY, bundles.get(from.bundle));
   await recordServices(
     cloud,
     bucket,
     zone,
     { web: 'i-9' },
-    { secrets: [{ name: 'token', version: 'a1b2c3d4e5f6' }] },
+    { secrets: [{ name: 'token', version: 'a1b2c3d4e5f6' }], from },
     {},
   );
 }
@@ -230,6 +239,10 @@ async function assertRestorable(clients: WorkerAwsClients, store: string, backup
 
 const token = async (clients = pki, store = bucket) =>
   (await readStoredSecret(clients, store, { name: 'token', version: 'a1b2c3d4e5f6' }, signal))?.value;
+
+/** The check with which a recovery and a drill begin. */
+const checkKeys = (backup, clients = pki, store = bucket) =>
+  inActivity(() => recoveryKeyQueries(clients, { bucket: store })['recovery.keyOpens']({ zone, backup }));
 
 /** Lets the pki worker write to another replica, as "aws setup" would with that replica in the context. */
 async function allowWorker(replica: ReplicaSettings): Promise<void> {
@@ -313,6 +326,24 @@ suite('importing', () => {
     await succeeds(elsewhere, 'etcd', 'import', zone, backup);
     await assertRestorable(clients, elsewhere.bucket, backup);
     assert.equal(await token(clients, elsewhere.bucket), PASSWORD);
+    assert.equal(await openBundle(clients, elsewhere.bucket, from.bundle, signal), bundles.get(from.bundle));
+    await checkKeys(backup, clients, elsewhere.bucket);
+    const { document } = await succeeds(elsewhere, 'etcd', 'import', zone, backup);
+    assert.deepEqual([document.restored, document.resealed, document.warnings], [[], [], []]);
+  });
+
+  test('manifests that do not open stop a recovery before it starts, and an import repairs them', async () => {
+    const backup = await copiedBackup();
+    // An import of 0.4.0 left this: a data key for this bucket, and a cipher that names another.
+    const sealed = JSON.parse(await read(BUNDLE_KEY));
+    await put(BUNDLE_KEY, { ...sealed, authTag: randomBytes(16).toString('base64') });
+    const refusal = { nonRetryable: true, message: /manifests of "web": .*another bucket.*etcd import/ };
+    await assert.rejects(checkKeys(backup), refusal);
+    assert.deepEqual((await succeeds({}, 'etcd', 'import', zone, backup)).document.resealed, [BUNDLE_KEY]);
+    await checkKeys(backup);
+
+    await cloud.clients.s3.send(new S3.DeleteObjectCommand({ Bucket: bucket, Key: BUNDLE_KEY }));
+    await assert.rejects(checkKeys(backup), /the zone store has no "secrets\/manifests/);
   });
 
   test('after the loss of only the key, --zone-state reseals documents and keeps their content', async () => {

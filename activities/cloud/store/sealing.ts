@@ -76,6 +76,9 @@ export async function decryptWithKmsDataKey(
     decipher.setAAD(Buffer.from(place));
     decipher.setAuthTag(bytes.parse(parts.authTag));
     return Buffer.concat([decipher.update(bytes.parse(parts.ciphertext)), decipher.final()]).toString('utf8');
+  } catch (cause) {
+    const message = `Cannot decrypt "${place}": it is damaged, or was sealed for another bucket`;
+    throw new ZonewrightError('InvalidInput', message, { cause });
   } finally {
     key.fill(0);
   }
