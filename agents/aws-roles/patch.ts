@@ -10,9 +10,22 @@ export interface Annotated {
   readonly metadata?: { readonly annotations?: Readonly<Record<string, string>> };
 }
 
+/** A ConfigMap or Secret whose keys become variables. */
+export interface EnvSource {
+  readonly prefix?: string;
+  readonly configMapRef?: { readonly name: string; readonly optional?: boolean };
+  readonly secretRef?: { readonly name: string; readonly optional?: boolean };
+}
+
+/** The keys of each source that has been read. Any other source may have any key. */
+export type KeysOfSources = ReadonlyMap<EnvSource, readonly string[]>;
+
+const REGION_VARIABLES = ['AWS_REGION', 'AWS_DEFAULT_REGION'];
+
 interface Container {
   readonly name: string;
   readonly env?: readonly { readonly name: string }[];
+  readonly envFrom?: readonly EnvSource[];
   readonly volumeMounts?: readonly { readonly mountPath: string }[];
 }
 
@@ -28,8 +41,19 @@ export interface Pod extends Annotated {
 const annotation = ({ metadata }: Annotated, name: string): string | undefined =>
   metadata?.annotations?.[`eks.amazonaws.com/${name}`];
 
+/** The sources whose keys the patch depends on. */
+export const envSourcesOf = ({ spec }: Pod, account: Annotated): EnvSource[] =>
+  annotation(account, 'role-arn')
+    ? [...(spec.initContainers ?? []), ...(spec.containers ?? [])].flatMap(({ envFrom = [] }) => envFrom)
+    : [];
+
 /** Returns a JSON patch. It keeps what the pod sets itself, so it is empty for a pod that has been patched. */
-export function awsRolePatch(pod: Pod, account: Annotated, region: string): object[] {
+export function awsRolePatch(
+  pod: Pod,
+  account: Annotated,
+  region: string,
+  keys: KeysOfSources = new Map(),
+): object[] {
   const role = annotation(account, 'role-arn');
   if (!role) return [];
   const skipped = (annotation(pod, 'skip-containers') ?? '').split(',').map((name) => name.trim());
@@ -41,11 +65,23 @@ export function awsRolePatch(pod: Pod, account: Annotated, region: string): obje
       (pod.spec[list] ?? []).flatMap((container, at) =>
         skipped.includes(container.name)
           ? []
-          : containerPatch(`/spec/${list}/${at}`, container, role, region),
+          : containerPatch(
+              `/spec/${list}/${at}`,
+              container,
+              role,
+              getsRegionFromSource(container, keys) ? undefined : region,
+            ),
       ),
     ),
   ];
 }
+
+/** Variables in `env` override those of `envFrom`, so the patch must leave out a region that a source has. */
+const getsRegionFromSource = ({ envFrom = [] }: Container, keys: KeysOfSources): boolean =>
+  envFrom.some(
+    (source) =>
+      keys.get(source)?.some((key) => REGION_VARIABLES.includes((source.prefix ?? '') + key)) ?? true,
+  );
 
 function tokenVolume(pod: Pod, account: Annotated): object {
   const { least, most } = LIFETIME_SECONDS;
@@ -62,12 +98,12 @@ function containerPatch(
   path: string,
   { env = [], volumeMounts = [] }: Container,
   role: string,
-  region: string,
+  region: string | undefined,
 ): object[] {
   const variables = [
     { AWS_ROLE_ARN: role },
     { AWS_WEB_IDENTITY_TOKEN_FILE: `${FOLDER}/token` },
-    { AWS_REGION: region, AWS_DEFAULT_REGION: region },
+    Object.fromEntries(region === undefined ? [] : REGION_VARIABLES.map((name) => [name, region])),
     { AWS_STS_REGIONAL_ENDPOINTS: 'regional' },
   ]
     .filter((group) => !env.some(({ name }) => Object.hasOwn(group, name)))

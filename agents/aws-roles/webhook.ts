@@ -2,10 +2,11 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { AWS_ROLES_WEBHOOK } from '../../domain/machines/aws-roles.ts';
 import type { MachineFiles } from '../host/files.ts';
-import { KubernetesApi } from '../host/kubernetes.ts';
-import { awsRolePatch, type Annotated, type Pod } from './patch.ts';
+import { KubernetesApi, ApiServerError } from '../host/kubernetes.ts';
+import { awsRolePatch, type Annotated, type Pod, envSourcesOf, type EnvSource } from './patch.ts';
 
 const KEY_PAIR = '/etc/kubernetes/pki/apiserver';
 /** Shorter than the API server's 10 seconds, after which it would admit the pod without its role. */
@@ -51,8 +52,12 @@ async function admit(
   try {
     // Not cached, because a service account and its first pod are often created in the same second.
     const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/serviceaccounts/${encodeURIComponent(name)}`;
-    const account = (await api.get(path, AbortSignal.timeout(LOOKUP_TIMEOUT_MS))) as Annotated;
-    const patch = awsRolePatch(pod, account, region);
+    const signal = AbortSignal.timeout(LOOKUP_TIMEOUT_MS);
+    const account = (await api.get(path, signal)) as Annotated;
+    const keys = envSourcesOf(pod, account).map(
+      async (source) => [source, await keysOf(api, namespace, source, signal)] as const,
+    );
+    const patch = awsRolePatch(pod, account, region, new Map(await Promise.all(keys)));
     if (patch.length === 0) return { allowed: true };
     return {
       allowed: true,
@@ -63,5 +68,28 @@ async function admit(
     // The pod's controller tries again, whereas a pod without its role would stay broken.
     const message = `Cannot find the AWS role of service account "${name}": ${String(error)}`;
     return { allowed: false, status: { code: 503, message } };
+  }
+}
+
+/** How long to wait for a missing source: "kubectl apply" may create a Deployment just before its ConfigMap. */
+const SOURCE_WAIT_MS = 2_000;
+
+async function keysOf(
+  api: KubernetesApi,
+  namespace: string,
+  { configMapRef, secretRef }: EnvSource,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { name, optional = false } = configMapRef ?? secretRef ?? {};
+  if (!name) return [];
+  const resource = configMapRef ? 'configmaps' : 'secrets';
+  const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/${resource}/${encodeURIComponent(name)}`;
+  for (const until = Date.now() + SOURCE_WAIT_MS; ; await sleep(200)) {
+    try {
+      return Object.keys(((await api.get(path, signal)) as { readonly data?: object }).data ?? {});
+    } catch (error) {
+      if (!(error instanceof ApiServerError) || error.status !== 404) throw error;
+      if (optional || Date.now() >= until) return [];
+    }
   }
 }

@@ -77,7 +77,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
       },
     );
     assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 6/);
+    assert.match(stdout, /pass 7/);
   });
 } else {
   before(async () => {
@@ -115,6 +115,35 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
     });
     assert.deepEqual(awsRolePatch(pod, { metadata }, 'eu-west-1'), []);
     assert.equal(tokenOf(await admit('plain')), undefined);
+  });
+
+  test('a container keeps a region that it gets from a ConfigMap or Secret', async () => {
+    kubectl('create', 'configmap', 'region', '--from-literal=AWS_REGION=eu-north-1');
+    kubectl('create', 'configmap', 'colour', '--from-literal=COLOUR=blue');
+    kubectl('create', 'secret', 'generic', 'login', '--from-literal=DEFAULT_REGION=eu-north-1');
+    const sources = {
+      map: { configMapRef: { name: 'region' } },
+      secret: { prefix: 'AWS_', secretRef: { name: 'login' } },
+      renamed: { prefix: 'OLD_', configMapRef: { name: 'region' } },
+      unrelated: { configMapRef: { name: 'colour' } },
+      missing: { secretRef: { name: 'missing' } },
+    };
+    const containers = Object.entries(sources).map(([name, one]) => ({ name, image: 'app', envFrom: [one] }));
+    const spec = { serviceAccountName: 'shop', containers };
+    const pod = await apply(
+      JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'pod' }, spec }),
+      '--dry-run=server',
+    );
+    assert.deepEqual(
+      pod.spec.containers.map((one) => [one.name, envOf(one).AWS_REGION, envOf(one).AWS_ROLE_ARN]),
+      [
+        ['map', undefined, ROLE],
+        ['secret', undefined, ROLE],
+        ['renamed', 'eu-west-1', ROLE],
+        ['unrelated', 'eu-west-1', ROLE],
+        ['missing', 'eu-west-1', ROLE],
+      ],
+    );
   });
 
   test('a pod can skip containers and shorten its token', async () => {
