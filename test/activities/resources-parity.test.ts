@@ -17,6 +17,7 @@ import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { fetch } from 'undici';
+import { stringify } from 'yaml';
 import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
 import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
@@ -32,6 +33,9 @@ import { BUILT_IN_APIS } from '../../domain/zone/kubernetes/apis.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { inActivity, retryActivity } from './run-handler.ts';
+import { asYaml, deployment, service } from '../services/manifest-fixtures.ts';
+import { readServices } from '../../planning/services/read-services.ts';
+import { AppliedObjects } from '../../activities/service/manifests/applied-objects.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-parity-'));
 const kubeconfig = join(folder, 'kubeconfig');
@@ -503,4 +507,102 @@ test("includes every kind that the API server serves in a chart's capabilities",
     served.filter((api) => !isOptional(api) && !BUILT_IN_APIS.includes(api)),
     [],
   );
+});
+
+const ORDERS = asYaml([deployment('orders')]);
+const ORDERS_JSON = JSON.stringify(deployment('orders'));
+const withContainer = (container) => asYaml([deployment('orders', { container })]);
+const configMapWith = (data) =>
+  `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: orders}\ndata: ${data}\n---\n`;
+
+/** Each form of an application, with the field that an error must name. kubectl decides which are errors. */
+const APPLICATION_FORMS = {
+  indented: [ORDERS.replaceAll(/^/gm, '  ')],
+  kyaml: [
+    `---\n${stringify(deployment('orders'), { collectionStyle: 'flow', defaultStringType: 'QUOTE_DOUBLE', defaultKeyType: 'PLAIN' })}`,
+  ],
+  'json after a comment': [`# generated\n${ORDERS_JSON}\n`],
+  'json with separators': [`${JSON.stringify(service('orders'))}\n---\n${ORDERS_JSON}\n`],
+  'joined on Windows': [`\ufeff${configMapWith('{A: b}')}\ufeff${ORDERS}`],
+  exported: [
+    `${ORDERS.replace('metadata:', 'metadata:\n  generation: 4\n  creationTimestamp: null')}status: {replicas: 2}\n`,
+  ],
+  'outdented replicas': [`${ORDERS}replicas: 5\n`, 'replicas'],
+  'outdented volumes': [`${ORDERS}volumes: []\n`, 'volumes'],
+  'misspelt namespace': [ORDERS.replace('metadata:', 'metadata:\n  namepsace: shop'), 'metadata.namepsace'],
+  'outdented label': [
+    configMapWith('{}').replace('orders}', 'orders, app: orders}') + ORDERS,
+    'metadata.app',
+  ],
+  'namespace with a space': [
+    ORDERS.replace('metadata:', 'metadata:\n  namespace: Shop Prod'),
+    'metadata.namespace',
+  ],
+  'long number': [withContainer({ env: [{ name: 'A', value: 1187654321098765432n }] }), 'env[0].value'],
+  'boolean variable': [withContainer({ env: [{ name: 'A', value: true }] }), 'env[0].value'],
+  'number as an argument': [withContainer({ args: ['--port', 8080] }), 'args[1]'],
+  'number in a ConfigMap': [configMapWith('{PORT: 8080}') + ORDERS, 'data.PORT'],
+};
+
+test('reads the forms of an application that kubectl reads, and names the field of those that it refuses', async (t) => {
+  for (const [form, [text, field]] of Object.entries(APPLICATION_FORMS))
+    await t.test(form, async () => {
+      write({ 'application.yaml': text });
+      const isValid = await run('kubectl', 'apply', '--dry-run=server', '-f', 'application.yaml').then(
+        Boolean,
+        () => false,
+      );
+      const reading = readServices(join(folder, 'application.yaml'));
+      if (isValid) assert.equal((await reading).orders.num_instances, 2);
+      else
+        await assert.rejects(
+          reading,
+          ({ issues: [{ path }] }) => path.includes('application.yaml, line') && path.endsWith(field),
+        );
+    });
+});
+
+test('an object that kubectl or Helm installed loses the fields that leave its manifest, and keeps those of others', async (t) => {
+  const version = (ports, annotations) => ({
+    apiVersion: 'v1',
+    kind: 'Service',
+    spec: { ports: ports.map((port) => ({ name: `p${port}`, port })) },
+    metadata: { name: 'orders', annotations },
+  });
+  const [first, second] = [version([80, 81], { role: 'admin' }), version([80], {})];
+  const chart = (content) => ({
+    'orders/Chart.yaml': 'apiVersion: v2\nname: orders\nversion: 1.0.0\n',
+    'orders/templates/all.json': JSON.stringify(content),
+  });
+  const kubectl = ['kubectl', 'apply', '-f', 'orders/templates/all.json'];
+  const installers = {
+    'client-side': kubectl,
+    'server-side': [...kubectl, '--server-side'],
+    helm: ['helm', 'upgrade', '--install', 'orders', './orders'],
+  };
+  const outcome = async (namespace) => {
+    const { metadata, spec } = JSON.parse(
+      await run('kubectl', 'get', 'service/orders', '-n', namespace, '-o=json'),
+    );
+    return [spec.ports.map(({ port }) => port), metadata.annotations?.role, metadata.labels.team];
+  };
+  for (const [name, command] of Object.entries(installers))
+    await t.test(name, async () => {
+      const [theirs, ours] = [`${name}-theirs`, `${name}-ours`];
+      write(chart(first));
+      for (const namespace of [theirs, ours]) {
+        await run('kubectl', 'create', 'namespace', namespace);
+        await run(...command, '-n', namespace);
+        await run('kubectl', 'label', 'service/orders', 'team=a', '-n', namespace);
+      }
+      write(chart(second));
+      await run(...command, '-n', theirs);
+      const objects = new AppliedObjects(plane.access.kubernetes, signal, 'orders');
+      const ref = { apiVersion: 'v1', kind: 'Service', name: 'orders', namespace: ours };
+      // Without a takeover, as in 0.4.0, both managers have the fields.
+      if (name === 'client-side') await objects.api.apply(first, ours);
+      await objects.apply({ ...ref, digest: 'second', content: second });
+      assert.deepEqual(await outcome(theirs), [[80], undefined, 'a']);
+      assert.deepEqual(await outcome(ours), await outcome(theirs));
+    });
 });

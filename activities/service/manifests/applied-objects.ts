@@ -11,6 +11,7 @@ import {
 } from '../../cloud/kubernetes/objects-api.ts';
 import type { ObjectWithContent } from './bundles.ts';
 import type { ListedObject } from '../../../domain/resources/service-objects.ts';
+import { withFieldsTakenOver, type ManagedFields } from '../../cloud/kubernetes/field-managers.ts';
 
 const APPLIED_ANNOTATION = 'zonewright.dev/applied';
 export const FIELD_MANAGER = 'zonewright-services';
@@ -27,6 +28,7 @@ export interface LiveObject {
     readonly uid: string;
     readonly resourceVersion: string;
     readonly annotations?: Readonly<Record<string, string>>;
+    readonly managedFields?: readonly ManagedFields[];
   };
   readonly spec?: Readonly<Record<string, unknown>>;
 }
@@ -62,13 +64,15 @@ export class AppliedObjects {
   /** @param by the step that can undo this, if any */
   async apply(object: ObjectWithContent, by?: string): Promise<void> {
     const { kind, name, namespace, digest, content } = object;
-    const live = await this.read(object);
+    let live = await this.read(object);
     const before = appliedOf(live);
     if (live && isJob(object) && before.digest !== digest) {
       // The pod template of a Job cannot be changed.
       await this.api.remove(object);
       throw new NotYet(`replacing Job "${name}"`, 100);
     }
+    // The plan names only changed objects, and does not show the fields that go. Those of an object to keep may be data.
+    if (live && before.digest !== digest && !object.keep) live = await this.#takeOverFields(object, live);
     const change = by === undefined ? undefined : { by, created: live === undefined };
     const applied: Applied = {
       digest,
@@ -87,6 +91,13 @@ export class AppliedObjects {
       const error = kind === 'Secret' ? withoutContent(thrown) : thrown;
       throw fromKubernetesError(`apply ${kind} "${name}"`, error) ?? error;
     });
+  }
+
+  async #takeOverFields(ref: ObjectRef, live: LiveObject): Promise<LiveObject> {
+    const { resourceVersion, managedFields: entries = [] } = live.metadata;
+    const managedFields = withFieldsTakenOver(entries, FIELD_MANAGER);
+    if (managedFields === undefined) return live;
+    return (await this.api.patch(ref, { metadata: { resourceVersion, managedFields } })) as LiveObject;
   }
 
   /** Ends the service's use of an object. The last service deletes it, unless it is one to keep. */
