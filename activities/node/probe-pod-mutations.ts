@@ -90,7 +90,12 @@ async function runningPod(
   }
   const { status = {} } = pod;
   if (status.phase === 'Running' && status.podIP) return pod;
-  const because = await whyPodIsDown(core, { namespace, uid: pod.metadata?.uid ?? '', status });
+  const because = await whyPodIsDown(core, {
+    name: pod.metadata?.name ?? '',
+    namespace,
+    uid: pod.metadata?.uid ?? '',
+    status,
+  });
   if (status.phase === 'Failed' || (check.node === undefined && (await isOnLostNode(core, pod)))) {
     await remove(core, name, namespace);
     throw new NotYet(`pod "${name}" failed and is being recreated: ${because}`, DELAY_MS);

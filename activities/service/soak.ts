@@ -9,7 +9,7 @@ import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
+import { whyPodIsDown, statusWithLastOutput } from '../cloud/kubernetes/pods.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
@@ -154,7 +154,7 @@ class Soak {
   async #whatHappened(pod: InstancePod, last: Sighting | null | undefined): Promise<string> {
     if (!pod.isUp) return whyPodIsDown(this.#cluster.core, pod);
     if (last?.[0] === sightingOf(pod)[0]) return 'it failed its health check for a while';
-    return lastExitText(pod.status) ?? 'it restarted';
+    return lastExitText(await statusWithLastOutput(this.#cluster.core, pod)) ?? 'it restarted';
   }
 
   /** Whether the pod's node is gone, is not ready, has just come back or has rebooted. */

@@ -6,7 +6,7 @@ import { fullOutputIfTruncated, exitCodeText, lastOutputLines } from './exit-rea
 interface Ended {
   readonly exitCode: number;
   readonly reason?: string;
-  /** The termination message, or else the end of the log; see `terminationMessagePolicy`. */
+  /** The termination message, or else the end of the log. Absent if the log has not been read. */
   readonly message?: string;
 }
 
@@ -113,18 +113,19 @@ function noImage({ image, state }: ContainerStatusView, events: readonly PodEven
 
 function endedText(
   name: string,
-  { exitCode, reason = '', message = '' }: Ended,
+  { exitCode, reason = '', message }: Ended,
   restarts: number,
   events: readonly PodEvent[],
 ): string {
   const how = reason === 'OOMKilled' ? `${exitCode} (it exceeded its memory limit)` : exitCodeText(exitCode);
   const times = restarts > 1 ? `, ${restarts} times` : '';
-  const words = lastOutputLines(message);
+  const words = lastOutputLines(message ?? '');
   // A container that the kubelet kills for a failed liveness probe logs no reason.
   const killed = events.findLast(({ reason: what }) => what === 'Killing' || what === 'Unhealthy');
   const because = words === '' ? killed?.message : words;
-  const fallback = exitCode === 0 ? 'it exited, but a service must keep running' : 'it wrote no output';
-  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${fullOutputIfTruncated(message)}`;
+  const silence = message === undefined ? '"kubectl logs" may show why' : 'it wrote no output';
+  const fallback = exitCode === 0 ? 'it exited, but a service must keep running' : silence;
+  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${fullOutputIfTruncated(message ?? '')}`;
 }
 
 function lastWarning(events: readonly PodEvent[]): string | undefined {

@@ -160,6 +160,11 @@ const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] =
   ],
   [container(crashed(1)), [], 'container "web" ended with 1: it wrote no output'],
   [
+    container({ terminated: { exitCode: 1 } }),
+    [],
+    'container "web" ended with 1: "kubectl logs" may show why',
+  ],
+  [
     container(crashed(0, '', 'Completed'), { restartCount: 1 }),
     [],
     'container "web" ended with 0: it exited, but a service must keep running',

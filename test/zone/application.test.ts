@@ -128,7 +128,7 @@ suite('an application written as ordinary manifests', { skip }, () => {
     await t.test('while a bad configuration is rolled back', async () => {
       const { code, stdout, stderr } = await run(...apply({ GREETING: 'Broken', OFFER_KEY: 'missing' }, 4));
       assert.notEqual(code, 0);
-      assert.match(stdout + stderr, /cannot run: container "shop" ended/);
+      assert.match(stdout + stderr, /cannot run: container "shop" ended[^]*NoSuchKey/);
       assert.equal(await inShop('get', 'configmap', 'shop', '-o=jsonpath={.data.GREETING}'), 'Hello');
       assert.equal(await instances(), '4');
     });

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type {
   CoreV1Api,
   CoreV1Event,
@@ -11,7 +12,11 @@ import {
   SERVING_PORT_ANNOTATION,
 } from '../../../domain/discovery/values.ts';
 import { allPages } from '../../../domain/pagination.ts';
-import { whyPodIsNotReady, type PodStatusView } from '../../../domain/failures/pod.ts';
+import {
+  whyPodIsNotReady,
+  type PodStatusView,
+  type ContainerStatusView,
+} from '../../../domain/failures/pod.ts';
 import { SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
 import type {
   DisruptionBudgetView,
@@ -149,23 +154,55 @@ export const setPodDeregistered = (
 ): Promise<void> =>
   annotatePod(cluster, pod, { [DEREGISTERED_ANNOTATION]: operation, [UNROUTED_ANNOTATION]: null });
 
+interface PodWithStatus {
+  readonly name: string;
+  readonly namespace: string;
+  readonly uid: string;
+  readonly status: PodStatusView;
+}
+
 /** Explains why a pod is not running. Includes its events, the only place that has an image registry's error. */
-export async function whyPodIsDown(
-  core: CoreV1Api,
-  {
-    namespace,
-    uid,
-    status,
-  }: { readonly namespace: string; readonly uid: string; readonly status: PodStatusView },
-): Promise<string> {
-  const { items } = await core.listNamespacedEvent({
-    namespace,
-    fieldSelector: `involvedObject.uid=${uid}`,
-  });
+export async function whyPodIsDown(core: CoreV1Api, pod: PodWithStatus): Promise<string> {
+  const [{ items }, status] = await Promise.all([
+    core.listNamespacedEvent({ namespace: pod.namespace, fieldSelector: `involvedObject.uid=${pod.uid}` }),
+    statusWithLastOutput(core, pod),
+  ]);
   return whyPodIsNotReady(
     status,
     items.toSorted((a, b) => timeOf(a) - timeOf(b)),
   );
+}
+
+/** The kubelet's own limits for `FallbackToLogsOnError`. */
+const LOG_TAIL = { lines: 80, characters: 2_048 };
+/** A bad release keeps its traffic until it has been explained, so a slow kubelet is not waited for. */
+const LOG_TIMEOUT_MS = 1_000;
+
+/** Adds the end of its log to each container that has failed without a termination message, as is Kubernetes' default. */
+export async function statusWithLastOutput(
+  core: CoreV1Api,
+  { name, namespace, status }: PodWithStatus,
+): Promise<PodStatusView> {
+  const withOutput = async (one: ContainerStatusView): Promise<ContainerStatusView> => {
+    const previous = one.state?.terminated === undefined;
+    const ended = one.state?.terminated ?? one.lastState?.terminated;
+    if (ended === undefined || ended.message !== undefined || ended.exitCode === 0) return one;
+    const request = { name, namespace, container: one.name, previous, tailLines: LOG_TAIL.lines };
+    // The node may be gone, or the border's roles may be too old. The exit code must be reported all the same.
+    const log = await Promise.race([
+      core.readNamespacedPodLog(request).catch(() => undefined),
+      sleep(LOG_TIMEOUT_MS, undefined, { ref: false }),
+    ]);
+    if (typeof log !== 'string') return one;
+    const terminated = { ...ended, message: log.slice(-LOG_TAIL.characters) };
+    return previous ? { ...one, lastState: { terminated } } : { ...one, state: { terminated } };
+  };
+  const [initContainerStatuses = [], containerStatuses = []] = await Promise.all(
+    [status.initContainerStatuses, status.containerStatuses].map((all = []) =>
+      Promise.all(all.map(withOutput)),
+    ),
+  );
+  return { ...status, initContainerStatuses, containerStatuses };
 }
 
 /** When an event last occurred. Kubernetes merges repeats into one event. */

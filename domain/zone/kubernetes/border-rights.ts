@@ -53,6 +53,8 @@ export const BORDER_RULES: readonly BorderRule[] = [
   // Running services and test pods.
   { namespace: SERVICES, group: '', resource: 'pods', verbs: ['get', 'watch', 'create', 'patch'] },
   { namespace: SERVICES, group: '', resource: 'events', verbs: ['list'] },
+  // Explaining a crash, which does without this if the roles are older.
+  { namespace: SERVICES, group: '', resource: 'pods/log', verbs: ['get'] },
   { namespace: SERVICES, group: '', resource: 'services', verbs: ['get', 'create', 'delete'] },
   { namespace: SERVICES, group: '', resource: 'services/status', verbs: ['patch'] },
   {
@@ -84,7 +86,8 @@ export const SERVICE_NAMESPACE_RULES: readonly BorderRule[] = [
   { group: '', resource: 'pods', verbs: ['watch', 'patch'] },
   ...BORDER_RULES.filter(
     ({ namespace, resource }) =>
-      namespace === SERVICES && ['events', 'statefulsets', 'horizontalpodautoscalers'].includes(resource),
+      namespace === SERVICES &&
+      ['events', 'pods/log', 'statefulsets', 'horizontalpodautoscalers'].includes(resource),
   ),
 ];
 
