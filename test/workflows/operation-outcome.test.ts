@@ -69,6 +69,18 @@ describe('committed work', { concurrency: 3 }, () => {
     assert.deepEqual(recorded(run), ['aborted', ['first has taken over']]);
   });
 
+  test('goes on when the zone store has refused to return the saved state', async () => {
+    const run = await frame.start('ToySeries', {}, (cloud) =>
+      cloud.fail('page.read', { type: 'CloudRefused' }),
+    );
+    await waitForExplanation(run, ({ waits }) =>
+      waits.some(({ what }) => /saved state of workflow run 1/.test(what)),
+    );
+    run.cloud.heal('page.read');
+    await run.handle.result();
+    assert.deepEqual(remainingSteps(run), ['first', 'second']);
+  });
+
   test('is carried over to the next run, with its steps and start time', async () => {
     const run = await frame.start('ToySeries');
     const write = run.cloud.hold('page.write');

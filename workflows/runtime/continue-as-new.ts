@@ -7,6 +7,7 @@ import {
   continueAsNew,
   TemporalFailure,
   workflowInfo,
+  sleep,
 } from '@temporalio/workflow';
 import type { OperationActors } from '../../domain/approvals/actors.ts';
 import type { ContinueAsNewStatus } from '../../domain/explain.ts';
@@ -21,6 +22,8 @@ import { readTextFromStoreInPages, writeTextToStoreInPages } from './stored-text
 import type { Operation } from './operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 
 /** History length, in events, at which an operation continues as new. Work between two checks adds a few hundred. */
 const MAX_EVENTS = 1_000;
@@ -92,23 +95,28 @@ export async function restoreStateAfterContinueAsNew(
 
 type Earlier = NonNullable<OperationInput['earlier']>;
 
+const READ_AGAIN_MS = { first: 2_000, most: 10 * MINUTE };
+
+/**
+ * Reads the saved state, and waits for as long as that fails. Failing the workflow would lose its undo stack, and a
+ * failed workflow task would only replay the failed read.
+ */
 async function readSavedState(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<SavedState> {
   const { scheduleToCloseTimeout: _patient, ...options } = SHORT_ACTIVITY_OPTIONS;
-  try {
-    const text = await readTextFromStoreInPages(nameOf(operation, runs), pages, (page, summary) =>
-      scheduleReadOnlyActivity['page.read'](page, { ...options, summary }),
-    );
-    if (sha256Hex(text) !== sha256)
-      throw new Error(
-        `Cannot continue the operation after continue-as-new: the saved state of workflow run ${runs} was modified`,
+  for (let delayMs = READ_AGAIN_MS.first; ; delayMs = Math.min(2 * delayMs, READ_AGAIN_MS.most)) {
+    let problem = 'it was modified';
+    try {
+      const text = await readTextFromStoreInPages(nameOf(operation, runs), pages, (page, summary) =>
+        scheduleReadOnlyActivity['page.read'](page, { ...options, summary }),
       );
-    return JSON.parse(text) as SavedState;
-  } catch (error) {
-    if (!(error instanceof TemporalFailure)) throw error;
-    // Failing the workflow would lose its undo stack. A plain Error only fails the workflow task, which is retried.
-    throw new Error(
-      `Cannot continue the operation after continue-as-new: the saved state of workflow run ${runs} cannot be read`,
-      { cause: error },
+      if (sha256Hex(text) === sha256) return JSON.parse(text) as SavedState;
+    } catch (error) {
+      if (!(error instanceof TemporalFailure)) throw error;
+      problem = reasonOf(error);
+    }
+    const what = `the zone store to return the saved state of workflow run ${runs}: ${problem}`;
+    await operation.status.whileWaiting({ what }, () =>
+      sleep(delayMs, { summary: 'waiting before a retry' }),
     );
   }
 }
