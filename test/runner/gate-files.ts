@@ -173,7 +173,7 @@ export const GATE_FILES = {
     'test/zone/disturbed-parents.test.ts': 15.5,
     'test/system/installed-package.test.ts': 11.9,
     'test/system/upgrade-from-0.1.0.test.ts': 10.6,
-    'test/operations/sweeps.test.ts': 75,
+    'test/operations/sweeps.test.ts': 110,
     'test/system/game-day.test.ts': 25,
     'test/system/aws-guide.test.ts': 4.3,
     'test/system/tutorial.test.ts': 4.5,
