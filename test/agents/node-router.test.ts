@@ -81,7 +81,7 @@ suite('node router', { timeout: deadlineMs(120) }, () => {
   test('cannot read routes until it is granted access, and then routes like a border', async () => {
     await register(1);
     await until('the instance is projected', 10, async () => (await routing()).hosts.size === 1, 20);
-    assert.equal(await httpGet(), 'no such service');
+    await assert.rejects(httpGet(), ({ cause }) => cause.code === 'ECONNREFUSED');
     await assert.rejects(worker.getAll().prefix('/services/').strings(), /permission denied/);
     const { runner, a } = await discovery.members();
     await runner.create({ ...a, plan: { ...a.plan, router: true } });
