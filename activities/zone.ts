@@ -55,11 +55,14 @@ import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withRetryOnServiceChanges } from './service/watch-changes.ts';
 import type { ZoneConnectionSettings } from './zone-access.ts';
 import { serviceTrafficHandler } from './service/traffic.ts';
-import { serviceObjectsMutations } from './service/manifests/objects-mutations.ts';
-import { manifestDryRunQueries } from './service/manifests/dry-run-queries.ts';
-import { serviceObjectsHandler } from './service/manifests/objects-handler.ts';
-import type { ManifestsAccess } from './service/manifests/bundles.ts';
+import { serviceObjectsMutations } from './compat/stateful-set-manifests/objects-mutations.ts';
+import { manifestDryRunQueries } from './compat/stateful-set-manifests/dry-run-queries.ts';
+import { serviceObjectsHandler } from './compat/stateful-set-manifests/objects-handler.ts';
+import type { ManifestsAccess } from './compat/stateful-set-manifests/bundles.ts';
 import { drainUndoHandler, serialCordonHandler } from './node/drain-handlers.ts';
+import { applicationMutations } from './application/release-mutations.ts';
+import { applicationQueries } from './application/plan-queries.ts';
+import { applicationReleaseHandler } from './application/release-handler.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
@@ -127,6 +130,7 @@ export const createZoneMutations = ({
   resourceSecrets,
   readDelivered,
 }: ZoneConnectionSettings) => ({
+  ...applicationMutations({ kubernetes, discovery, readDelivered }),
   ...backupMutations(etcd, backups, kubernetes),
   ...bootstrapMutations(kubernetes),
   ...clusterKeyMutations(kubernetes),
@@ -163,6 +167,7 @@ export function createZoneQueries({
   };
   return {
     ...healthChecks,
+    ...applicationQueries({ kubernetes, discovery, readDelivered }),
     ...clusterKeyQueries(kubernetes),
     ...clusterResourceQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
@@ -182,6 +187,7 @@ export const createServiceHandlers = (
   access: ServicesAccess & ManifestsAccess,
   settings: Pick<HandlerSettings, 'pollMs'>,
 ) => ({
+  'application-release': withRetryOnServiceChanges(access, applicationReleaseHandler(access)),
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),
   'service-objects': serviceObjectsHandler(access),

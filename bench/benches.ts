@@ -11,6 +11,7 @@ import { start } from './benches/start.ts';
 import { waves } from './benches/waves.ts';
 import type { Bench } from './bench.ts';
 import { attachedBackup } from './benches/attached-backup.ts';
+import { application } from './benches/application.ts';
 
 export const BENCHES: readonly Bench[] = [
   start,
@@ -20,6 +21,7 @@ export const BENCHES: readonly Bench[] = [
   largeRoll,
   waves,
   badRelease,
+  application,
   backup,
   attachedBackup,
   openSnapshot,

@@ -205,7 +205,7 @@ const nameOf = ({ kind }: Kind, replicas: number): string => `${kind.toLowerCase
 const pathOf = ({ apiVersion, kind }: Kind): string =>
   `/apis/${apiVersion}/namespaces/default/${kind.toLowerCase()}s`;
 
-const template = (app: string, version: number | string) => ({
+export const template = (app: string, version: number | string): object => ({
   template: {
     metadata: { labels: { app } },
     spec: { containers: [{ name: 'web', image: `web:${version}`, ports: [{ containerPort: PORT }] }] },

@@ -214,6 +214,19 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       }),
     ],
   },
+  application: {
+    method:
+      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with a `maxSurge` of 100% and a Service, is updated once as it is and once as a published application. The time of the release includes its plan, and ends when the routers and the Service have only new pods. Its old pods wait 5 s before they stop. In the way back, 5 pods of an old version take 20 s to start, and requests go through the router.',
+    tables: [
+      comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
+      list('', {
+        'ratio to the Deployment': 'n = 500/ratio to the Deployment',
+        'until the new pods are ready': 'n = 500/new pods ready',
+        'until traffic is back: abort during the soak': 'abort during the soak',
+        'until traffic is back: `kubectl rollout undo`': 'kubectl rollout undo',
+      }),
+    ],
+  },
   backup: {
     method:
       "Backs up an etcd with 400 MB of values, which compress to a fifth, to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",

@@ -46,7 +46,9 @@ export const clusterProblems = ({ nodes = [], nodesUnseen, problems }: ClusterSt
 /** Counts the running pods of a node and lists its service instances. */
 export function summarizeNodeWorkload(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
   const running = pods.filter((pod) => !isPodFinished(pod));
-  const instances = running.flatMap(({ service, labels, ready }) => {
+  const instances = running.flatMap(({ pod, service, deploymentOf, labels, ready, withdrawn, endsBy }) => {
+    if (deploymentOf !== undefined && !withdrawn && endsBy === undefined)
+      return [{ service: deploymentOf, instance: pod, ready }];
     if (service === undefined) return [];
     const instance = formatServiceInstanceRange(service, {
       first: Number(labels[INSTANCE_NUMBER_LABEL]),

@@ -28,7 +28,7 @@ import type { RenderUserData } from './zone/steps/machine-steps.ts';
 import { zoneOverview, selectManifestEntries, type ZoneManifest } from './zone/state/manifest.ts';
 import { planMigration } from './zone/operations/migrate.ts';
 import { planZone } from './zone/operations/create.ts';
-import { type Route53RecordSet } from './zone/dns/environment-records.ts';
+import type { Route53RecordSet } from './zone/dns/environment-records.ts';
 import { requireEnvironmentHostedZoneId, planPromotion } from './zone/operations/promote.ts';
 import { planMachineRemoval } from './zone/operations/remove.ts';
 import { planNodeReplace } from './zone/operations/regain-quorum.ts';
@@ -44,6 +44,7 @@ import { planEtcdMaintenance } from './zone/operations/maintain-etcd.ts';
 import type { StoredUpdatePlan } from './zone/operations/replan-update.ts';
 import { waveSections } from './zone/operations/replacement-waves.ts';
 import { planReplacementJoins, type JoinsPlan } from './zone/operations/spot-nodes.ts';
+import { isReleased, planServiceRelease } from './applications/plan.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -89,13 +90,13 @@ export interface PlannerDependencies {
 /** The input for planning a rolling update. The caller first queries the zone for what is `running`. */
 type RollInput = Pick<
   InputOf<'RollingServiceUpdate'>,
-  'zone' | 'service' | 'spec' | 'options' | 'restart' | 'approvedPlan'
+  'zone' | 'service' | 'spec' | 'options' | 'restart' | 'together' | 'approvedPlan'
 > & {
   readonly running: RunningService;
 };
 type ApplyInput = Pick<
   InputOf<'ApplyServices'>,
-  'zone' | 'services' | 'options' | 'prune' | 'only' | 'approvedPlan'
+  'zone' | 'services' | 'options' | 'prune' | 'only' | 'inheritedCounts' | 'approvedPlan'
 > & {
   readonly running: Readonly<Record<string, RunningService>>;
 };
@@ -266,6 +267,8 @@ export const planners = {
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {
     const zoneState = await sources.ground(request.zone);
+    if (isReleased(request.spec, zoneState.recorded[request.service]))
+      return planServiceRelease(zoneState, request);
     return planLikeTheClient(
       request,
       { ground: zoneState, running: { [request.service]: running } },

@@ -7,11 +7,12 @@ import type { ZoneFacts } from './zone/layout/facts.ts';
 import type { RenderUserData } from './zone/steps/machine-steps.ts';
 import { machineNames, assertZoneActive, type ZoneManifest } from './zone/state/manifest.ts';
 import { planZone } from './zone/operations/create.ts';
-import { type Route53RecordSet } from './zone/dns/environment-records.ts';
+import type { Route53RecordSet } from './zone/dns/environment-records.ts';
 import { planPromotion } from './zone/operations/promote.ts';
 import type { ZoneSpec } from './zone/spec/spec.ts';
 import { minorVersionOf } from './zone/spec/versions.ts';
 import { dataVolumeStep } from './zone/steps/slot-steps.ts';
+import { applicationOf } from './services/spec/deployment.ts';
 
 export interface UpgradeRequest {
   /** The spec of the new zone. */
@@ -40,6 +41,8 @@ export interface UpgradePlan {
   readonly carryObjects?: true;
   /** Set if that happens before the services start, because pods from manifests may need those objects. */
   readonly objectsFirst?: true;
+  /** Set if a service is a Deployment, whose live count the new zone takes over. */
+  readonly hasDeployments?: true;
   /** Identifies the plan for approval. */
   readonly hash: string;
 }
@@ -87,6 +90,7 @@ export function planUpgrade(
     ...(carryObjects && Object.values(services).some(({ from }) => from)
       ? { objectsFirst: carryObjects }
       : {}),
+    ...(Object.values(services).some(applicationOf) && { hasDeployments: true as const }),
   };
   return { ...plan, hash: hashPlan({ upgrade: plan }) };
 }

@@ -35,6 +35,7 @@ export {
   inspectZoneHealth as LookAtHealth,
   inspectZoneForWipe as LookAtLostZone,
   inspectNode as LookAtNode,
+  inspectApplication as LookAtApplication,
   inspectPodTemplates as LookAtPodTemplates,
   inspectService as LookAtService,
   inspectZone as LookAtZone,

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { kindOf, managersOf, nameOf } from '../../domain/objects/object.ts';
-import { isFromZoneFile } from '../../domain/objects/selection.ts';
+import { isFromZoneFile, isFromApplication } from '../../domain/objects/selection.ts';
 import { objectListOf, type UserObjects } from '../../domain/objects/summary.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
@@ -19,7 +19,13 @@ export const userObjectQueries = (access: KubernetesAccess) => ({
       const { unreadable } = await visitObjects(api, {
         visit: (object, whyNot) => {
           // An object without a manager has only a name, like many Namespaces and ServiceAccounts of the zone file.
-          if (whyNot !== undefined || isFromZoneFile(object) || managersOf(object).length === 0) return;
+          if (
+            whyNot !== undefined ||
+            isFromZoneFile(object) ||
+            isFromApplication(object) ||
+            managersOf(object).length === 0
+          )
+            return;
           names.push(nameOf(object));
           kinds[kindOf(object)] = (kinds[kindOf(object)] ?? 0) + 1;
         },

@@ -9,10 +9,13 @@ import type { StoreSettings } from '../store/document-handler.ts';
 import { deliverToBorders } from './backup-key-mutations.ts';
 import { bundleKey, bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
 import { openBundle } from '../cloud/store/bundles.ts';
+import { deliveryName } from '../../domain/applications/release.ts';
 
 interface Delivery {
   readonly zone: string;
+  /** A service, or with `purpose` an application. */
   readonly service: string;
+  readonly purpose?: 'plan' | 'release' | undefined;
   readonly wanted?: string | undefined;
   /** Only an undo needs this bundle, so its loss does not keep the service from being changed. */
   readonly former?: string | undefined;
@@ -24,7 +27,7 @@ export const bundleMutations = (
 ) => ({
   'manifests.deliver': asActivity(
     'deliver the manifests',
-    async ({ zone, service, wanted, former }: Delivery): Promise<void> => {
+    async ({ zone, service, purpose, wanted, former }: Delivery): Promise<void> => {
       const signal = Context.current().cancellationSignal;
       const texts: string[] = [];
       for (const digest of new Set([wanted ?? [], former ?? []].flat())) {
@@ -36,7 +39,10 @@ export const bundleMutations = (
             `Cannot read the manifests of "${service}": the zone store has no "${bundleKey(digest)}"; apply their file again`,
           );
       }
-      const id = bundlesDeliveryId(parse(serviceName, service, 'the service'));
+      const name = parse(serviceName, service, 'the service');
+      const id = bundlesDeliveryId(
+        purpose ? deliveryName(name, purpose === 'plan' ? 'plan' : 'release') : name,
+      );
       await deliverToBorders(clients, bucket, zone, { id, text: JSON.stringify(texts) }, signal);
     },
   ),

@@ -49,7 +49,7 @@ export const recoveryKeyQueries = (
   ),
 });
 
-/** A drill does not start the services from manifests, so only this check shows that a recovery could. */
+/** A drill runs the restored objects instead of applying the manifests, so only this check shows that a recovery could. */
 async function assertBundlesOpen(
   clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
   bucket: string,

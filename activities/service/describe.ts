@@ -8,7 +8,7 @@ import {
 } from '../../domain/services/plan/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
-import { isPausedTarget } from './manifests/autoscaler.ts';
+import { isPausedTarget } from '../compat/stateful-set-manifests/autoscaler.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { listInstancePods, type InstancePod, namespaceOf } from './instance-pods.ts';
@@ -21,6 +21,8 @@ import {
 } from './stateful-sets.ts';
 import { routersWithoutSplits } from './routing.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
+import { deploymentGenerations } from '../application/describe.ts';
+import { RELEASES_APPLICATIONS } from '../../domain/applications/release.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
 export interface ServiceDescription extends ChangeTraces {
@@ -44,28 +46,35 @@ export async function describeService(
 ): Promise<ServiceDescription> {
   const api = connectKubernetesClients(access.kubernetes, signal);
   const namespace = await namespaceOf(api, service);
-  const [sets, pods, routing, scalers, { items: selectors }] = await Promise.all([
+  const [sets, pods, routing, { items: selectors }] = await Promise.all([
     listStatefulSets(api, service),
     listed ?? listInstancePods(api, service),
     readEffectiveRouting(access, service),
-    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace }),
     api.core.listNamespacedService({ namespace }),
   ]);
+  const scalers =
+    sets.length === 0
+      ? { items: [] }
+      : await api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace });
+  const ofDeployment = await deploymentGenerations(api, service, pods, routing.hosts);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;
   const known = [...borderVersionDependentAttributes(), MACHINE_NAMES_RESERVED];
   return {
-    generations: sets.map(({ generation, version, first, replicas: count }) => {
-      const numbers = instanceNumbers({ first, count });
-      return {
-        generation,
-        version,
-        first,
-        count,
-        announced: numbers.filter((number) => routing.hosts.has(number)).length,
-        up: pods.filter((pod) => pod.generation === generation && pod.isUp && !pod.isLeaving).length,
-      };
-    }),
+    generations: [
+      ...sets.map(({ generation, version, first, replicas: count }) => {
+        const numbers = instanceNumbers({ first, count });
+        return {
+          generation,
+          version,
+          first,
+          count,
+          announced: numbers.filter((number) => routing.hosts.has(number)).length,
+          up: pods.filter((pod) => pod.generation === generation && pod.isUp && !pod.isLeaving).length,
+        };
+      }),
+      ...ofDeployment,
+    ],
     ...(definition === undefined ? {} : { definition }),
     ...(routing.traffic && { hasTrafficSplit: true }),
     ...tracesOf(service, sets, scalers.items),
@@ -76,7 +85,7 @@ export async function describeService(
     ...(frozenSince === undefined ? {} : { frozenSince }),
     known:
       routersWithoutSplits(routing).length === 0
-        ? [...known, SPLITS_TRAFFIC]
+        ? [...known, SPLITS_TRAFFIC, RELEASES_APPLICATIONS]
         : known.filter((path) => !needsCurrentRouters(path)),
     ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
   };

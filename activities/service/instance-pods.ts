@@ -18,6 +18,11 @@ import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { UNROUTED_ANNOTATION, type PodName } from '../cloud/kubernetes/pods.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { markedNamespace, namespaceMarkerRef } from '../../domain/services/kubernetes/namespace-marker.ts';
+import {
+  deploymentPodNumber,
+  TEMPLATE_HASH_LABEL,
+  WHOLE_DEPLOYMENT,
+} from '../../domain/discovery/deployment-pods.ts';
 
 /** The pod of one service instance. */
 export interface InstancePod extends PodName {
@@ -30,6 +35,8 @@ export interface InstancePod extends PodName {
   readonly createdAt: number;
   readonly isLeaving: boolean;
   readonly isWithdrawn: boolean;
+  /** The operation that has deregistered it. */
+  readonly withdrawnBy?: string | undefined;
   /** True if its containers are running and ready. */
   readonly isUp: boolean;
   /** True if the kubelet cannot pull its image. */
@@ -49,6 +56,8 @@ export interface ApiServerConnection {
 export interface PodSelection {
   readonly service: string;
   readonly generation?: number | undefined;
+  /** In place of `generation`, for one version of a Deployment. */
+  readonly templateHash?: string | undefined;
 }
 
 const podsIn = (namespace: string): string => `/api/v1/namespaces/${namespace}/pods`;
@@ -62,16 +71,19 @@ const namespaces = new WeakMap<AbortSignal, Map<string, string>>();
 export async function namespaceOf(connection: ApiServerConnection, service: string): Promise<string> {
   const known = namespaces.get(connection.signal) ?? new Map<string, string>();
   namespaces.set(connection.signal, known);
-  const read = async (): Promise<string> => {
-    const { name, namespace } = namespaceMarkerRef(service);
-    const body = await undefinedIf404(
-      send(connection, { method: 'GET', path: `/api/v1/namespaces/${namespace}/services/${name}` }),
-    );
-    return markedNamespace((await body?.json()) as V1Service | undefined);
-  };
-  const namespace = known.get(service) ?? (await read());
+  const namespace = known.get(service) ?? markedNamespace(await readNamespaceMarker(connection, service));
   known.set(service, namespace);
   return namespace;
+}
+
+export async function readNamespaceMarker(
+  connection: ApiServerConnection,
+  service: string,
+): Promise<V1Service | undefined> {
+  const { name, namespace } = namespaceMarkerRef(service);
+  const path = `/api/v1/namespaces/${namespace}/services/${name}`;
+  const body = await undefinedIf404(send(connection, { method: 'GET', path }));
+  return (await body?.json()) as V1Service | undefined;
 }
 
 /** Lists the pods of a service, or of one generation, sorted by instance number. */
@@ -170,9 +182,10 @@ export async function setPodsDeregistered(
 
 async function pathOf(
   connection: ApiServerConnection,
-  { service, generation }: PodSelection,
+  { service, generation, templateHash }: PodSelection,
 ): Promise<string> {
-  const ofGeneration = generation === undefined ? '' : `,${GENERATION_LABEL}=${generation}`;
+  const numbered = generation === undefined ? '' : `,${GENERATION_LABEL}=${generation}`;
+  const ofGeneration = templateHash === undefined ? numbered : `,${TEMPLATE_HASH_LABEL}=${templateHash}`;
   return `${podsIn(await namespaceOf(connection, service))}?labelSelector=${encodeURIComponent(`${SERVICE_LABEL}=${service}${ofGeneration}`)}`;
 }
 
@@ -201,6 +214,7 @@ const sorted = (pods: readonly InstancePod[]): InstancePod[] => pods.toSorted((a
 
 function podOf({ metadata, spec, status }: V1Pod): InstancePod {
   const labels = metadata?.labels ?? {};
+  const templateHash = INSTANCE_NUMBER_LABEL in labels ? undefined : labels[TEMPLATE_HASH_LABEL];
   // An init container that keeps failing may be waiting for something, so its restarts do not count.
   const statuses = status?.containerStatuses ?? [];
   const isUp =
@@ -209,14 +223,17 @@ function podOf({ metadata, spec, status }: V1Pod): InstancePod {
     namespace: metadata?.namespace ?? '',
     name: metadata?.name ?? '',
     uid: metadata?.uid ?? '',
-    number: Number(labels[INSTANCE_NUMBER_LABEL] ?? metadata?.name?.split('-').at(-1)),
-    generation: Number(labels[GENERATION_LABEL] ?? 0),
+    number: templateHash
+      ? deploymentPodNumber(templateHash, status?.podIP)
+      : Number(labels[INSTANCE_NUMBER_LABEL] ?? metadata?.name?.split('-').at(-1)),
+    generation: templateHash ? WHOLE_DEPLOYMENT : Number(labels[GENERATION_LABEL] ?? 0),
     labels,
     node: spec?.nodeName ?? '',
     ip: status?.podIP ?? '',
     createdAt: new Date(metadata?.creationTimestamp ?? 0).getTime(),
     isLeaving: metadata?.deletionTimestamp !== undefined,
     isWithdrawn: metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
+    withdrawnBy: metadata?.annotations?.[DEREGISTERED_ANNOTATION],
     isUp,
     lacksImage: [...statuses, ...(status?.initContainerStatuses ?? [])].some(({ state }) =>
       IMAGE_PULL_FAILURES.includes(state?.waiting?.reason ?? ''),

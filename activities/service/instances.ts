@@ -11,9 +11,9 @@ import { activityAgeMs } from '../runtime/clock.ts';
 
 const DELAY_MS = 1_000;
 /** A container that has restarted this often is not expected to recover. */
-const MAX_RESTARTS = 3;
+export const MAX_RESTARTS = 3;
 /** How long image pull errors are tolerated, because a registry may be briefly unavailable. */
-const IMAGE_PULL_GRACE_MS = 20_000;
+export const IMAGE_PULL_GRACE_MS = 20_000;
 
 export interface ServiceInstanceRange extends Pick<Generation, 'generation' | 'first' | 'count'> {
   readonly service: string;

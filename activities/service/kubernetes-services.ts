@@ -22,8 +22,10 @@ const PROPAGATION_MS = 5_000;
 const GIVE_UP_MS = 60_000;
 
 const readiness = (status: PodStatusView) => status.conditions?.find(({ type }) => type === 'Ready');
-const serves = ({ isUp, isLeaving, isWithdrawn }: InstancePod): boolean => isUp && !isLeaving && !isWithdrawn;
-const isEndpoint = (pod: InstancePod): boolean => serves(pod) && readiness(pod.status)?.status === 'True';
+export const serves = ({ isUp, isLeaving, isWithdrawn }: InstancePod): boolean =>
+  isUp && !isLeaving && !isWithdrawn;
+export const isEndpoint = (pod: InstancePod): boolean =>
+  serves(pod) && readiness(pod.status)?.status === 'True';
 
 const requireEndpoints =
   (among: boolean) =>

@@ -21,6 +21,7 @@ import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { FIRST_STAND_IN_NUMBER, isStandInNumber } from '../../domain/discovery/traffic.ts';
+import { deploymentGenerations } from '../application/describe.ts';
 
 const DELAY_MS = 1_000;
 
@@ -103,12 +104,19 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     const serving = [...routing.hosts.keys()].filter((number) => !isStandInNumber(number)).length;
     const sets = serving < before ? await listStatefulSets(cluster(), service) : [];
     // An autoscaler may have removed instances since they were counted.
-    const atLeast = sets.some(({ isFromManifests }) => isFromManifests)
-      ? Math.min(
-          before,
-          sets.reduce((sum, { replicas }) => sum + replicas, 0),
-        )
-      : before;
+    const scalable = [
+      ...(sets.some(({ isFromManifests }) => isFromManifests) ? sets.map(({ replicas }) => replicas) : []),
+      ...(serving < before ? await deploymentGenerations(cluster(), service, pods, routing.hosts) : []).map(
+        ({ count }) => count,
+      ),
+    ];
+    const atLeast =
+      scalable.length === 0
+        ? before
+        : Math.min(
+            before,
+            scalable.reduce((sum, count) => sum + count),
+          );
     const late = outdatedRouters(routing);
     if (serving >= atLeast) return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
     const unhealthy = pods.find(({ isUp }) => !isUp);

@@ -35,6 +35,8 @@ const LOST_BY_ROUTER_MS = 5_000;
 /** The range holds the instances that have been healthy. It can be empty. */
 export interface ReleaseWatch extends ServiceInstanceRange {
   readonly zone: string;
+  /** Set for a version of a Deployment, whose pods come and go. `first` is then the start of its block of numbers. */
+  readonly templateHash?: string | undefined;
   readonly health: HealthCheck;
   /** The request counts to judge, and `strategy.error_threshold`. */
   readonly errors?: { readonly countAs: string; readonly threshold: number };
@@ -65,7 +67,8 @@ export const soakQueries = (access: ServicesAccess) => ({
   'service.watch': asActivity('watch instances', (watch: ReleaseWatch): Promise<void> => {
     const soak = new Soak(access, watch);
     // Generation 0 has no pods, so nothing is sent while hundreds of them start.
-    const selection = { service: watch.service, generation: watch.count === 0 ? 0 : watch.generation };
+    const { service, count, generation, templateHash } = watch;
+    const selection = count === 0 ? { service, generation: 0 } : { service, generation, templateHash };
     return retryCheckOnPodChanges(access, selection, (pods) => soak.check(pods)).catch((error: unknown) => {
       if (!(error instanceof NotYet)) throw error;
       // Other waits pause for longer as they age, but a bad release must be noticed as quickly after an hour.
@@ -109,7 +112,9 @@ class Soak {
   async check(all: readonly InstancePod[]): Promise<void> {
     const [watch, progress] = [this.#watch, this.#progress];
     const { service, first, count, seconds = Infinity } = watch;
-    const pods = all.filter((pod) => pod.number >= first && pod.number < first + count && !isEvicted(pod));
+    const isWatched = ({ number }: InstancePod): boolean =>
+      watch.templateHash !== undefined || (number >= first && number < first + count);
+    const pods = all.filter((pod) => isWatched(pod) && !isEvicted(pod));
     const isFirstLook = Object.keys(progress.seen).length === 0;
     for (const pod of pods) await this.#judge(pod, isFirstLook);
     const routing = await readServiceRouting(this.#access.discovery, service);
@@ -147,7 +152,8 @@ class Soak {
       this.#startAgain(`node ${pod.node} was lost`);
     } else if (pod.isUp && !last) {
       seen[idOf(pod)] = now;
-      if (!isFirstLook) this.#startAgain(`${this.#watch.service}@${pod.number} was replaced`);
+      if (!isFirstLook && !this.#watch.templateHash)
+        this.#startAgain(`${this.#watch.service}@${pod.number} was replaced`);
     }
   }
 
@@ -211,9 +217,12 @@ class Soak {
     { hosts, frozenSince, routers }: ServiceRouting,
     unreached: readonly FailedCheck[],
   ): string | undefined {
-    const { service, errors } = this.#watch;
+    const { service, errors, templateHash, count } = this.#watch;
     const up = new Set(pods.filter(({ isUp }) => isUp).map(({ number }) => number));
-    const absent = instanceNumbers(this.#watch).find((number) => !up.has(number) || !hosts.has(number));
+    if (templateHash !== undefined && count > 0 && up.size === 0) return `${service} had no healthy pod`;
+    const absent = (templateHash === undefined ? instanceNumbers(this.#watch) : [...up]).find(
+      (number) => !up.has(number) || !hosts.has(number),
+    );
     if (absent !== undefined)
       return `${service}@${absent} was ${up.has(absent) ? 'not registered' : 'evicted or lost its node'}`;
     if (frozenSince !== undefined) return 'the service lost all its registrations in service discovery';

@@ -53,7 +53,11 @@ export const changeTrafficSplit = (
   });
 
 /** Writes a roll's split, unless the roll has already written this one or a later one. */
-const advanceSplit = (access: ServicesAccess, service: string, split: TrafficSplit): Promise<StoredSplit> =>
+export const advanceSplit = (
+  access: ServicesAccess,
+  service: string,
+  split: TrafficSplit,
+): Promise<StoredSplit> =>
   changeTrafficSplit(access, service, (stored) => {
     if (stored?.operation !== split.operation) return { ...split, before: stored };
     return stored.sequence >= split.sequence ? stored : { ...split, before: stored.before };
@@ -164,7 +168,8 @@ async function requireReady(access: ServicesAccess, service: string, instances: 
   requireReached(routing, instanceNumbers(instances));
 }
 
-async function requireApplied(
+/** @throws {NotYet} until every router applies this split, or a later one of its roll */
+export async function requireApplied(
   { discovery }: ServicesAccess,
   service: string,
   split: TrafficSplit,

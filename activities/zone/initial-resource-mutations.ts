@@ -3,21 +3,17 @@ import { Context } from '@temporalio/activity';
 import { gunzipSync } from 'node:zlib';
 import { NotYet } from '../../domain/errors.ts';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
-import {
-  objectRefOf,
-  type KubernetesObject,
-  type ObjectRef,
-} from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
-import { createKubernetesObjectClient, withoutContent } from '../cloud/kubernetes/objects-api.ts';
+import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
 import {
   readKubernetesObjectBatch,
   type KubernetesObjectBatchRef,
 } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
+import { installObjects } from '../cloud/kubernetes/installer.ts';
 
 export interface ApplyObjectsInput {
   /** Default namespace for objects that specify none. */
@@ -58,19 +54,17 @@ export const storedResourceMutations = (
       const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
       const needsSecrets = action !== 'delete' && objects.some(({ sealedAt }) => sealedAt !== undefined);
       const sealed = needsSecrets ? await sealedObjects(resourceSecrets, ref.digest) : [];
-      for (const { object, label, sealedAt } of objects) {
-        const whole = sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject);
-        try {
-          if (action !== 'delete') await api[action](whole, namespace);
-          else if (!(await api.remove(objectRefOf(object, namespace))))
-            throw new NotYet('it is still terminating', 1_000);
-        } catch (thrown) {
-          const error = sealedAt === undefined ? thrown : withoutContent(thrown);
-          if (error instanceof NotYet)
-            throw new NotYet(`Cannot ${action} ${label} yet: ${error.message}`, error.nextDelayMs);
-          throw fromKubernetesError(`${action} ${label}`, error) ?? error;
-        }
-      }
+      const whole = objects.map(({ object, label, sealedAt }) => ({
+        object: sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject),
+        label,
+        namespace,
+        isSecret: sealedAt !== undefined,
+      }));
+      await installObjects(
+        api,
+        action,
+        action === 'delete' ? objects.map((one) => ({ ...one, namespace })) : whole,
+      );
       return { awaited: awaited.length };
     },
   ),

@@ -1,18 +1,17 @@
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
-import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { objectRefOf, type ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { jobFailureReason, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { NotYet } from '../../domain/errors.ts';
+import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
 import {
   readKubernetesObjectBatch,
-  type KubernetesObjectToApply,
   type KubernetesObjectBatchRef,
 } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { unreadyObjects } from '../cloud/kubernetes/installer.ts';
 
 const DELAY_MS = 2_000;
 
@@ -20,15 +19,10 @@ export const storedResourceQueries = (access: KubernetesAccess, s3: WorkerAwsCli
   /** Waits until a stage's objects are ready. Fails as soon as one of its jobs or pods has failed. */
   'resources.ready': asActivity('check objects', async (ref: KubernetesObjectBatchRef) => {
     const { namespace, awaited } = await readKubernetesObjectBatch(s3, ref);
-    const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
-    const check = async ({ object, label }: KubernetesObjectToApply): Promise<string[]> => {
-      const live = await undefinedIf404(api.read(objectRefOf(object, namespace)));
-      const failure = jobFailureReason(object, live);
-      if (failure !== undefined) throw new ZonewrightError('GateFailed', `${label} has failed: ${failure}`);
-      const because = notReadyReason(object, live);
-      return because === undefined ? [] : [`${label}: ${because}`];
-    };
-    const missing = (await pMap(awaited, check, { concurrency: 8 })).flat();
+    const missing = await unreadyObjects(
+      access,
+      awaited.map((one) => ({ ...one, namespace })),
+    );
     if (missing.length > 0) throw new NotYet(`waiting for ${missing.join('; ')}`.slice(0, 1_000), DELAY_MS);
     return { ready: awaited.length };
   }),

@@ -1,6 +1,7 @@
 /** The fields of nodes and pods that the failover agent uses. */
 import { z } from 'zod';
 import { SERVICE_LABEL, SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
+import { TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 
 const labels = z.record(z.string(), z.string()).default({});
 const conditions = z.array(z.object({ type: z.string(), status: z.string() })).default([]);
@@ -54,8 +55,9 @@ export const podSchema = z
     path: `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`,
     uid: metadata.uid,
     service: metadata.labels[SERVICE_LABEL] ?? '',
-    /** A service instance that can run on any node. */
+    /** A numbered instance that can run on any node. Kubernetes replaces the pods of a Deployment by itself. */
     isMovable:
+      !(TEMPLATE_HASH_LABEL in metadata.labels) &&
       spec.readinessGates.some(({ conditionType }) => conditionType === SERVING_READINESS_GATE) &&
       !keepsDataOnNode(spec),
     /** It was evicted or deleted, and only its kubelet's confirmation is missing. */

@@ -4,6 +4,7 @@ import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts'
 import type { KubernetesApi } from './kubernetes.ts';
 import { ObjectCache } from './object-cache.ts';
 import { isInServiceNamespace, NAMESPACE_LABEL } from '../../domain/services/kubernetes/namespace-marker.ts';
+import { TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 
 /** The fields of a pod that node agents use. */
 export const podSchema = z.object({
@@ -82,6 +83,14 @@ export class NodePodsOfAllNamespaces {
   all(): readonly Pod[] {
     const markers = this.#markers.all();
     return this.#pods.all().filter((pod) => isInServiceNamespace(pod, markers));
+  }
+
+  /** Adds the pods of Deployments that no router knows, such as restored ones. They must become ready all the same. */
+  withReadinessGates(): readonly Pod[] {
+    const markers = this.#markers.all();
+    return this.#pods
+      .all()
+      .filter((pod) => TEMPLATE_HASH_LABEL in pod.metadata.labels || isInServiceNamespace(pod, markers));
   }
 
   async follow(signal: AbortSignal): Promise<void> {

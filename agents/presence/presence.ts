@@ -57,7 +57,7 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
   pods.onChange = () => {
     pass ??= setImmediate(() => {
       pass = undefined;
-      gates.reconcile(pods.all());
+      gates.reconcile(pods.withReadinessGates());
       units.reconcile(pods.all().filter(({ metadata }) => metadata.namespace === SERVICES_NAMESPACE));
       trigger.fire();
     });

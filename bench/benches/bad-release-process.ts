@@ -12,6 +12,7 @@ import { Measurements } from '../measurement.ts';
 import { POD_RANGES } from '../own-network.ts';
 import { BAD_RELEASES } from './bad-release.ts';
 import { RATE } from './hollow-roll.ts';
+import { secondsUntilBack } from '../way-back.ts';
 
 const SIZE = 5;
 const OBSERVED_MS = 15_000;
@@ -92,20 +93,6 @@ async function measureRollback(): Promise<void> {
       target: 1,
     });
     await isCommitted(handle);
-  }
-}
-
-/** The time from `goBack` to the first of twenty answers in a row from the old version. */
-async function secondsUntilBack(url: string, goBack: () => Promise<unknown>): Promise<number> {
-  const began = performance.now();
-  await goBack();
-  for (let times: number[] = []; ; await sleep(10)) {
-    const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(TIMEOUT_MS) };
-    const answer = await fetch(url, options)
-      .then((response) => response.text())
-      .catch(String);
-    times = answer.includes('slow-start') ? [...times, performance.now()] : [];
-    if (times.length === 20) return (Math.min(...times) - began) / 1_000;
   }
 }
 

@@ -10,6 +10,7 @@ import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts'
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { readStreamLines } from './lines.ts';
 import type { ZoneCredentials } from './credentials.ts';
+import { deploymentPodNumber, TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 
 export interface InstanceLogOptions extends LogFilter {
   /** Read only the logs of the service instance with this number, e.g. 7 for `web@7`. */
@@ -97,7 +98,8 @@ async function listContainerRuns(
     items: V1Pod[];
   };
   return items.flatMap(({ metadata, spec, status }) => {
-    const number = metadata?.labels?.[INSTANCE_NUMBER_LABEL] ?? '';
+    const { [INSTANCE_NUMBER_LABEL]: ordinal, [TEMPLATE_HASH_LABEL]: hash = '' } = metadata?.labels ?? {};
+    const number = ordinal ?? deploymentPodNumber(hash, status?.podIP);
     if (options.instance !== undefined && Number(number) !== options.instance) return [];
     const instance = `${service}@${number}`;
     return (status?.containerStatuses ?? []).flatMap(({ name, containerID, restartCount, state }) => {

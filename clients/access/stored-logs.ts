@@ -11,7 +11,11 @@ import { readStreamLines } from './lines.ts';
 /** Selects the logs of a machine's units, of a service's instances, or of the whole zone. */
 export type LogSource =
   | { readonly machine: string; readonly unit?: string | undefined }
-  | { readonly service: string; readonly instance?: number | undefined }
+  | {
+      readonly service: string;
+      readonly instance?: number | undefined;
+      readonly deployment?: { readonly namespace: string; readonly name: string } | undefined;
+    }
   | 'all';
 
 /**
@@ -100,7 +104,11 @@ const inLowerCase = (text: string): string =>
 function streamsOf(source: LogSource): string {
   if (source === 'all') return '*';
   if ('service' in source) {
-    const pod = `[^_]+_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;
+    const { service, instance, deployment: { namespace = '[^_]+', name = service } = {} } = source;
+    const numbered = `[^_]+_${service}-g[0-9]+-${instance ?? '[0-9]+'}_`;
+    // The name of a Deployment's pod does not have its number.
+    const pod =
+      instance === undefined ? `(${numbered}|${namespace}_${name}-[a-z0-9]{6,10}-[a-z0-9]{5}_)` : numbered;
     return `{file=~${JSON.stringify(`${POD_LOGS_DIR}/${pod}.+`)}}`;
   }
   const { machine, unit } = source;

@@ -141,6 +141,8 @@ export interface OperationInputs {
     readonly namespace?: string | undefined;
     /** The contents of a services file. */
     readonly services?: InlineDocument | undefined;
+    /** The name of the application that manifests describe (default: the one that has their Deployments). */
+    readonly application?: string | undefined;
     /** Change only these services. */
     readonly only?: readonly string[] | undefined;
     /** Also remove services that are not in the services file. */

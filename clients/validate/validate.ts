@@ -37,7 +37,7 @@ import {
   type RecipeFeatures,
 } from '../../planning/zones/read-spec.ts';
 import type { FileKind } from './file-kinds.ts';
-import { holdsKubernetesObjects } from '../../planning/services/manifests/read.ts';
+import { holdsKubernetesObjects } from '../../planning/applications/read.ts';
 import { MANIFEST_FILE_NAME } from '../../planning/zones/manifest-files.ts';
 
 export interface FileError {
@@ -190,8 +190,8 @@ async function validateServices(
 }
 
 /** Plans the batches of a roll that replaces all instances. With `num_instances: all`, they depend on the zone. */
-function assertCanBeRolled(service: string, { strategy, num_instances: count }: ServiceSpec): void {
-  if (count === 'all' || count === 0) return;
+function assertCanBeRolled(service: string, { strategy, num_instances: count, from }: ServiceSpec): void {
+  if (count === 'all' || count === 0 || from?.application) return;
   try {
     const old = [{ generation: 1, version: '', first: 1, count }];
     rolloutSettingsOf({ service, strategy, options: {}, count, old });

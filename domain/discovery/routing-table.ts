@@ -1,6 +1,7 @@
 import { cidrSize, parseAddress, parseCidr } from '../network/cidr.ts';
 import type { RoutingProjection } from './projection.ts';
 import type { DiscoveryMember, ServiceRoute, ServiceRoutes } from './values.ts';
+import { isDeploymentNumber } from './deployment-pods.ts';
 
 /**
  * How long a node's instances stay routed after its lease expires. Leases are refreshed every third of their TTL, so
@@ -53,7 +54,10 @@ export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
       ([number, address]) => view.hosts[Number(number)] === undefined && stays(address),
     );
     const hosts = { ...Object.fromEntries(kept), ...view.hosts };
-    const isLost = Object.keys(hosts).length === 0 && Object.keys(previous).length > 0;
+    // A Deployment loses all its pods on purpose when it is scaled to zero, or rolled with `Recreate`.
+    const isLost =
+      Object.keys(hosts).length === 0 &&
+      Object.keys(previous).some((number) => !isDeploymentNumber(Number(number)));
     if (isLost || (allSilent && kept.length > 0)) frozen.add(name);
     settled.set(name, { ...view, hosts: isLost ? previous : hosts });
   }

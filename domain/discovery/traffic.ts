@@ -1,12 +1,13 @@
 /** How a roll divides a service's traffic between its old and new instances. */
 import { z } from 'zod';
+import { blockOf, isDeploymentNumber } from './deployment-pods.ts';
 
 export interface TrafficSplit {
   /** The id of the roll. */
   readonly operation: string;
   /** Rises with each change, so that a delayed write cannot replace a later one. */
   readonly sequence: number;
-  /** Instances from this number on are new. */
+  /** Numbered instances from this number on are new. For a Deployment, the block that begins here has the new pods. */
   readonly first: number;
   /** The new instances' share of the traffic. Absent if every instance gets the same. */
   readonly percent?: number | undefined;
@@ -31,7 +32,9 @@ export const isStandInNumber = (number: number): boolean => number >= FIRST_STAN
 
 /** A stand-in is on the same side of a split as its original. */
 export const isOldInstance = (number: number, { first }: Pick<TrafficSplit, 'first'>): boolean =>
-  number % FIRST_STAND_IN_NUMBER < first;
+  isDeploymentNumber(first) || isDeploymentNumber(number)
+    ? blockOf(number) !== first
+    : number % FIRST_STAND_IN_NUMBER < first;
 
 /** In a service's description, says that the border and all routers support traffic splits. */
 export const SPLITS_TRAFFIC = 'traffic splits';

@@ -4,6 +4,7 @@ import { NODE_SECRETS_DIR } from '../services/spec/secrets.ts';
 import { fullOutputIfTruncated, exitCodeText, lastOutputLines } from './exit-reason.ts';
 
 interface Ended {
+  readonly startedAt?: Date | string;
   readonly exitCode: number;
   readonly reason?: string;
   /** The termination message, or else the end of the log. Absent if the log has not been read. */

@@ -19,11 +19,15 @@ export interface LockScopeInput {
   readonly service?: string | undefined;
   /** The names of the services that the operation changes. */
   readonly changes?: readonly string[] | undefined;
+  readonly applications?: readonly string[] | undefined;
 }
 
 /** Returns what a service operation must lock: its services, or the whole zone if its input names none or too many. */
-export function lockScopeOf({ service, changes = [] }: LockScopeInput): LockScope {
-  const services = service === undefined ? changes : [service];
+export function lockScopeOf({ service, changes = [], applications = [] }: LockScopeInput): LockScope {
+  const services = [
+    ...(service === undefined ? changes : [service]),
+    ...applications.map((name) => `application ${name}`),
+  ];
   return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }
 

@@ -41,6 +41,12 @@ export function whyNotIsolated(object: ClusterObject): string | undefined {
     : undefined;
 }
 
+/** True for an object that gives pods access to AWS, and for a Deployment that an isolated restore leaves out. */
+export const needsAwsAccess = (object: ClusterObject): boolean =>
+  holdsAwsAccessKey(object) ||
+  Object.keys(object.metadata.annotations ?? {}).some((key) => /^(eks|iam)\.amazonaws\.com\//.test(key)) ||
+  (kindOf(object) === 'Deployment' && whyNotIsolated(object) !== undefined);
+
 function holdsAwsAccessKey(object: ClusterObject): boolean {
   const contains = (value: unknown): boolean =>
     typeof value === 'string'

@@ -10,6 +10,7 @@ import {
   valueAt,
   type ClusterObject,
 } from './object.ts';
+import { FIELD_MANAGER } from '../applications/bundle.ts';
 
 /** Kinds that describe a cluster's machines or its passing state. They are never read or restored. */
 export const TRANSIENT_KINDS: ReadonlySet<string> = new Set([
@@ -82,6 +83,10 @@ export function isCreatedByZonewright(object: ClusterObject): boolean {
 
 /** True for an object of the zone file's `resources`, which zonewright writes under its own field manager. */
 export const isFromZoneFile = (object: ClusterObject): boolean => managersOf(object).includes('zonewright');
+
+/** True for an object from the manifests of a service, which a new zone gets with that service. */
+export const isFromApplication = (object: ClusterObject): boolean =>
+  managersOf(object).includes(FIELD_MANAGER);
 
 function isRecreatedByController(object: ClusterObject): boolean {
   const controller = object.metadata.ownerReferences?.find((owner) => owner.controller);

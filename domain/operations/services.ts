@@ -11,11 +11,13 @@ const QUESTION_MS = 15 * 60_000;
 const onServices = zoneOperationInput.extend({
   questionDeadlineMs: z.number().int().positive().default(QUESTION_MS),
   options: rollOptionsSchema.prefault({}),
+  /** The applications that the plan releases. The operation locks them, and can release no other. */
+  applications: z.array(serviceName).min(1).optional(),
 });
 
 export const servicesOperations = {
   ApplyServices: {
-    summary: 'Apply services.yml to a zone, one service at a time',
+    summary: 'Apply services.yml, or the manifests of an application, to a zone',
     conflicts: 'services',
     again: 'refused',
     startedBy: ['person'],
@@ -26,6 +28,11 @@ export const servicesOperations = {
     shortInput: z.strictObject({
       zone: short.text('The name of the zone (default: the only active zone).').optional(),
       ...short.servicesDocument,
+      application: short
+        .text(
+          'The name of the application that manifests describe (default: the one that has their Deployments).',
+        )
+        .optional(),
       only: z.array(z.string().min(1)).min(1).optional().describe('Change only these services.'),
       prune: short.flag('Also remove services that are not in the services file.'),
       remove: short.text('Stop and remove this service, instead of applying a services file.').optional(),
@@ -48,6 +55,8 @@ export const servicesOperations = {
        * The services that the plan changes. The operation locks and can change only these. Default: it locks the zone.
        */
       changes: z.array(serviceName).min(1).optional(),
+      /** By service, how many pods its Deployment has in the zone that this one replaces. It starts with no fewer. */
+      inheritedCounts: z.record(serviceName, z.int().min(0)).optional(),
     }),
   },
   RollingServiceUpdate: {
@@ -99,6 +108,8 @@ export const servicesOperations = {
        * that roll's specification.
        */
       ifCommitted: z.strictObject({ base: z.string(), spec: serviceSchema }).optional(),
+      /** For the rollback of a Deployment: the other services of its application that go back with it. */
+      together: z.record(serviceName, serviceSchema).optional(),
       /** Go before the routine operations that wait for the zone lock. Set for a rollback. */
       urgent: z.boolean().optional(),
     }),

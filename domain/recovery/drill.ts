@@ -165,7 +165,8 @@ function drillServices(
     scheduling_group: group,
     from,
   }: ServiceSpec): string | undefined => {
-    if (from) return 'applying its manifests would undo the isolation of their objects';
+    if (from?.usesAws) return 'its application needs access to AWS, which an isolated zone does not have';
+    if (from && !from.application) return 'applying its manifests would undo the isolation of their objects';
     if (clients.length > 0) return 'it would register OAuth 2.0 clients with the real provider';
     const isOnlyOnHosts =
       hosts && group !== undefined && !workers.some(({ groups }) => groups.includes(group));
@@ -176,7 +177,9 @@ function drillServices(
   for (const [service, spec] of Object.entries(all)) {
     const why = whyLeftOut(spec);
     const endpoints = spec.public_endpoints.map(({ enable_sso_proxy: _signIn, ...endpoint }) => endpoint);
-    if (why === undefined) services[service] = { ...spec, public_endpoints: endpoints };
+    // Applying the manifests would undo the isolation, so the restored Deployment is only routed and waited for.
+    const restored = spec.from && { from: { ...spec.from, isRestored: true as const } };
+    if (why === undefined) services[service] = { ...spec, public_endpoints: endpoints, ...restored };
     else leftOut[service] = why;
   }
   return { services, leftOut };

@@ -15,6 +15,7 @@ import { activitiesServedByBorder } from '../zone/state/border-activities.ts';
 import { zonewrightVersionOfImage, type Tags } from '../zone/state/releases.ts';
 import type { RenderUserData } from '../zone/steps/machine-steps.ts';
 import type { RecoverySource } from './source.ts';
+import type { ReleasedService } from '../applications/plan.ts';
 
 /** The HTTP request that shows whether a service answers through the router. */
 export interface ServiceRequest {
@@ -78,8 +79,9 @@ export function planRecovery(
   assertImageCanRestore(facts.imageId, image);
   const where = `the services of backup "${backup.backup}" in ${creation.zone}`;
   const { services, replacedSecrets } = withExistingSecrets(source.services, source.secrets, where);
-  const rolls = withIssuesOf(where, () => planFirstServices(manifest, services).rolls);
-  assertSignInSecretExists(creation.zone, rolls, source.secrets);
+  const { rolls, releases = [] } = withIssuesOf(where, () => planFirstServices(manifest, services));
+  const released = releases.flatMap((one) => one.services);
+  assertSignInSecretExists(creation.zone, [...rolls, ...released], source.secrets);
   const outline = {
     zone: creation.zone,
     domain: creation.domain,
@@ -87,7 +89,7 @@ export function planRecovery(
     backup: backup.backup,
     backupStartedAt: backup.startedAt,
     creation: creation.hash,
-    services: rolls.map(serviceCheckOf),
+    services: [...rolls.map(serviceCheckOf), ...released.map(deploymentCheckOf)],
     secrets: secretVersionsOf(services),
     replacedSecrets,
   };
@@ -151,7 +153,7 @@ function withExistingSecrets(
 
 function assertSignInSecretExists(
   zone: string,
-  rolls: readonly RollPlan[],
+  rolls: readonly Pick<RollPlan, 'service' | 'definition'>[],
   known: SecretVersionsByName,
 ): void {
   const name = signInSecretName(zone);
@@ -168,6 +170,13 @@ function serviceCheckOf({ service, next, definition, shape: { health } }: RollPl
   if (definition.scheme === 'tcp' || definition.signIn) return check;
   const isHealthCheck = health.type === 'http' && health.port === definition.port;
   return { ...check, request: { path: isHealthCheck ? health.path : '/', isHealthCheck } };
+}
+
+/** The release has waited for all pods of the Deployment, whose number only the restored cluster knows. */
+function deploymentCheckOf({ service, spec, definition }: ReleasedService): ServiceCheck {
+  const instances = spec.from?.replicas === 0 ? 0 : 1;
+  const isAsked = instances > 0 && definition.scheme !== 'tcp' && !definition.signIn;
+  return { service, instances, ...(isAsked && { request: { path: '/', isHealthCheck: false } }) };
 }
 
 function secretVersionsOf(services: ServicesSpec): SecretVersionRef[] {

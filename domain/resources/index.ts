@@ -53,6 +53,7 @@ import { transitAttachment } from './transit-attachment.ts';
 import { vpcPeering } from './vpc-peering.ts';
 import { issuerKeys } from './issuer-keys.ts';
 import { builderPolicy } from './builder-policy.ts';
+import { applicationRelease } from './application-release.ts';
 
 /**
  * All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table.
@@ -109,6 +110,7 @@ export const resources = {
   'service-shrink': serviceScaleDown,
   'service-traffic': serviceTraffic,
   'service-objects': serviceObjects,
+  'application-release': applicationRelease,
   'etcd-backup': etcdBackup,
   'instance-halt': instanceStop,
   'snapshot-copy': snapshotCopy,
@@ -141,4 +143,5 @@ export const KINDS_HANDLED_ON_BORDER = [
   'service-shrink',
   'service-traffic',
   'service-objects',
+  'application-release',
 ] as const satisfies readonly Kind[];

@@ -58,3 +58,32 @@ export function expiredRecords(
     ...ended.filter(isRecord),
   ];
 }
+
+/** Longer than a plan waits for its approval. Until then, only the operation names its manifests. */
+const UNNAMED_MANIFESTS_DAYS = 7;
+
+/** The versions of documents that can name sealed manifests: the latest of records and revisions, and all of backups. */
+export function documentsNamingManifests(versions: readonly StoredVersion[]): StoredVersion[] {
+  const records = versions.filter(({ key }) => /^zones\/[^/]+\/(services|revisions\/[^/]+)\.json$/.test(key));
+  const latest = records.filter((one, at) => records[at - 1]?.key !== one.key);
+  return [...latest, ...versions.filter(({ key }) => key.endsWith('/recovery.json'))];
+}
+
+/**
+ * Returns the sealed manifests that no document names, and the old versions of the others, which each plan writes again.
+ *
+ * @param versions in S3's order
+ * @param named the digests in `documentsNamingManifests`
+ */
+export function unneededManifests(
+  versions: readonly StoredVersion[],
+  named: ReadonlySet<string>,
+  now: number,
+): StoredVersion[] {
+  return [...Map.groupBy(versions, ({ key }) => key)].flatMap(([key, all]) => {
+    const digest = /([0-9a-f]{64})\.sealed$/.exec(key)?.[1];
+    if (digest === undefined) return [];
+    const isRecent = all.some(({ modifiedAt }) => modifiedAt.getTime() >= now - UNNAMED_MANIFESTS_DAYS * DAY);
+    return isRecent || named.has(digest) ? all.slice(1) : all;
+  });
+}

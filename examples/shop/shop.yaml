@@ -29,6 +29,9 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: { name: shop, namespace: shop }
 spec:
+  strategy:
+    # Room for a trial of all pods, during which the old ones stand by.
+    rollingUpdate: { maxSurge: 100%, maxUnavailable: 0 }
   selector:
     matchLabels: { app.kubernetes.io/name: shop }
   template:
@@ -65,6 +68,14 @@ spec:
   selector: { app.kubernetes.io/name: shop }
   ports:
     - { port: 80, targetPort: http }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: shop, namespace: shop }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: shop }
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

@@ -9,27 +9,31 @@ import {
 import { withAws } from '../../connections/aws.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { defined, invalidKey, refuseTogether, requireDocument } from '../input/short-input.ts';
 import { requireService, readZoneState } from '../zones/zone-state.ts';
 import { uploadServicesSpec } from '../services/send-services.ts';
-import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
-import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
+import { withDeprecatedApplyFields, withReleasedServices } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
-import { PendingBundles } from '../secrets/bundles.ts';
-import { checkManifestsInZone } from '../services/manifests/zone-checks.ts';
+import type { PendingBundles } from '../secrets/bundles.ts';
+import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
+import { readFileInZone } from '../applications/in-zone.ts';
+import { compareWithZone } from '../applications/live-plan.ts';
+import { applicationOf } from '../../domain/services/spec/deployment.ts';
+import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { servicesNamed, type ZoneState } from '../../domain/services/plan/zone-state.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
   readonly zone?: string;
   readonly namespace?: string;
+  readonly application?: string;
   /** Also stop services that are not in the file. */
   readonly prune?: boolean;
   /** Names of the services to apply. Default: all. */
@@ -42,13 +46,16 @@ export async function prepare(
   input: ParsedShortInput<'ApplyServices'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const { zone, only, prune, remove, namespace } = input;
+  const { zone, only, prune, remove, namespace, application } = input;
   const flags = rollFlagsOf(input, what);
   if (remove === undefined) {
     const file = requireDocument(input, 'services', what);
-    return prepareApplyServices(sources, file, { ...flags, ...defined({ zone, only, prune, namespace }) });
+    return prepareApplyServices(sources, file, {
+      ...flags,
+      ...defined({ zone, only, prune, namespace, application }),
+    });
   }
-  for (const other of ['file', 'services', 'only', 'prune'] as const)
+  for (const other of ['file', 'services', 'only', 'prune', 'application'] as const)
     refuseTogether(input, ['remove', other], what);
   if (zone === undefined) throw invalidKey(what, 'zone', zone, 'the zone to remove the service from');
   return prepareServiceRemoval(sources, zone, remove, flags);
@@ -64,22 +71,31 @@ async function prepareApplyServices(
   servicesFile: UserDocument,
   flags: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const bundles = new PendingBundles(sources);
-  const services = await readServices(servicesFile, { bundles, namespace: flags.namespace });
+  const { zoneState, services, bundles, concerns } = await readFileInZone(
+    sources,
+    servicesFile,
+    'ApplyServices',
+    flags,
+  );
   const file = documentName(servicesFile);
-  const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
   assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);
-  const known = { ...zoneState.recorded, ...services };
-  for (const service of flags.only ?? []) requireService(known, service, `${zoneState.zone} or "${file}"`);
+  const all = Object.entries({ ...zoneState.recorded, ...services });
+  const known = Object.fromEntries(all.filter(([service]) => concerns?.includes(service) ?? true));
+  for (const service of flags.only ?? [])
+    requireService(known, service, concerns ? `"${file}"` : `${zoneState.zone} or "${file}"`);
   const versioned = await withSecretVersions(
     sources.context,
     withOAuth2ClientVersions(zoneState, services),
     file,
   );
   const { zone, domain } = zoneState;
-  const naming = { id: `services-${zone}`, question: `Change services of ${domain}?` };
-  const request = await requestApply(sources, zoneState, versioned, flags, naming);
-  return { ...request, provide: () => bundles.upload().then(() => request.provide?.()) };
+  const application = concerns && applicationOf(Object.values(services)[0]);
+  const naming =
+    application === undefined
+      ? { id: `services-${zone}`, question: `Change services of ${domain}?` }
+      : { id: `services-${zone}-${application}`, question: `Release ${application} to ${domain}?` };
+  const only = flags.only ?? (concerns && [...concerns]);
+  return requestApply(sources, zoneState, versioned, { ...flags, ...defined({ only }) }, naming, bundles);
 }
 
 /** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
@@ -90,10 +106,11 @@ async function prepareServiceRemoval(
   flags: RollFlags,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const zoneState = await readZoneState(sources.context, name, 'ApplyServices');
-  requireService(zoneState.recorded, service, zoneState.zone);
+  const only = servicesNamed(zoneState, service);
+  requireService(zoneState.recorded, only[0], zoneState.zone);
   const { zone, domain } = zoneState;
   const naming = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
-  return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [service] }, naming);
+  return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [...only] }, naming);
 }
 
 async function requestApply(
@@ -102,6 +119,7 @@ async function requestApply(
   services: ServicesSpec,
   { prune = false, only, ...flags }: ApplyServicesOptions,
   naming: { readonly id: string; readonly question: string },
+  bundles?: PendingBundles,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const { context } = sources;
   const options = parseRollFlags(flags);
@@ -118,13 +136,25 @@ async function requestApply(
     prune,
     only,
   });
-  const gone = plan.gone.map(({ service }) => service);
-  const left = prune ? [] : gone;
-  const changes = changedServices(summarizeApplyPlan(plan), prune);
+  const compared = await compareWithZone(sources, plan, bundles);
+  const [{ hash }, releases] = [compared, plan.releases ?? []];
+  const locked = new Set([
+    ...(compared.applications ?? []),
+    ...plan.rolls.flatMap(({ replaces }) => replaces?.application ?? []),
+  ]);
+  const gone = [...plan.gone, ...releases.flatMap(({ request }) => request.removed)].map(
+    ({ service }) => service,
+  );
+  const released = releases.flatMap((one) => one.services.map(({ service }) => service));
+  // A service that becomes a Deployment does not belong to the application's lock yet.
+  const converted = released.filter(
+    (service) => zoneState.recorded[service] && !applicationOf(zoneState.recorded[service].spec),
+  );
+  const changes = [...changedServices(summarizeApplyPlan(plan), prune), ...converted];
   const noChangeResult = {
     zone,
-    unchanged: plan.unchanged,
-    left,
+    unchanged: [...plan.unchanged, ...released],
+    left: prune ? [] : [...gone, ...(plan.left ?? [])],
     rolled: [],
     stopped: [],
     adjusted: [],
@@ -134,14 +164,17 @@ async function requestApply(
     type: 'ApplyServices',
     ...naming,
     plan: [
-      formatServicesApplyPlan(plan, zoneState),
+      formatServicesApplyPlan(plan, zoneState, compared),
       ...(await checkManifestsInZone(sources, zone, plan.rolls)),
       ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
-    destroys: prune ? gone.map((service) => `service ${service}`) : [],
-    document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
-    hash: plan.hash,
-    already: hasChangesToApply(plan) ? undefined : noChangeResult,
+    destroys: [
+      ...(prune ? gone.map((service) => `service ${service}`) : []),
+      ...compared.releases.flatMap(({ live }) => live?.deletions.map(objectLabel) ?? []),
+    ],
+    document: { plan: withReleasedServices(withDeprecatedApplyFields(plan), compared.releases), hash },
+    hash,
+    already: hasChangesToApply(plan) || compared.hasChanges ? undefined : noChangeResult,
     input: {
       environment,
       zone,
@@ -151,8 +184,12 @@ async function requestApply(
       only,
       options,
       ...(changes.length > 0 ? { changes } : {}),
+      ...(locked.size > 0 && { applications: [...locked] }),
     },
-    provide: () => withAws(context, (aws) => uploadServicesSpec(aws, bucket, services)),
+    provide: async () => {
+      await bundles?.upload();
+      await withAws(context, (aws) => uploadServicesSpec(aws, bucket, services));
+    },
     done: appliedText,
   };
 }

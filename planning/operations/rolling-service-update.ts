@@ -4,7 +4,7 @@ import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { defined, documentOf, invalidKey, refuseTogether } from '../input/short-input.ts';
 import { requireService, readZoneState } from '../zones/zone-state.ts';
-import { readServices, withContainerImages } from '../services/read-services.ts';
+import { withContainerImages } from '../services/read-services.ts';
 import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
@@ -12,13 +12,16 @@ import type { OperationRequest } from '../request.ts';
 import { type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import { prepareServiceChange, type WantedChange } from '../services/service-change.ts';
 import { withRunningServices } from '../services/running-services.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { committedVersionOf, hasUnfinishedRoll } from '../../domain/services/state/committed.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
-import { PendingBundles } from '../secrets/bundles.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { ClientError } from '../../connections/errors.ts';
+import { readFileInZone } from '../applications/in-zone.ts';
+import { othersAtRevision } from '../applications/rollback.ts';
+import { isReleased } from '../../domain/applications/plan.ts';
+import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
+import { servicesNamed, type ZoneState } from '../../domain/services/plan/zone-state.ts';
 
 interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the committed spec. */
@@ -77,19 +80,18 @@ async function prepareRollingUpdate(
   service: string,
   flags: RollingUpdateOptions,
 ): Request {
-  const bundles = new PendingBundles(sources);
   // Validate the file first, so that its errors are reported even if AWS is unreachable.
-  const file =
+  const read =
     flags.file === undefined
       ? undefined
-      : {
-          [service]: requireService(
-            await readServices(flags.file, { bundles, namespace: flags.namespace }),
-            service,
-            `"${documentName(flags.file)}"`,
-          ),
-        };
-  const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
+      : await readFileInZone(sources, flags.file, 'RollingServiceUpdate', {
+          zone: name,
+          namespace: flags.namespace,
+        });
+  const file = read && {
+    [service]: requireService(read.services, service, `"${documentName(flags.file ?? '')}"`),
+  };
+  const zoneState = read?.zoneState ?? (await readZoneState(sources.context, name, 'RollingServiceUpdate'));
   requireService(zoneState.recorded, service, zoneState.zone);
   assertNoUrlCredentialsInServices(
     file ?? {},
@@ -102,8 +104,8 @@ async function prepareRollingUpdate(
     withContainerImages(service, given ?? spec, flags.image ?? []),
   );
   const state = await withRunningServices(sources, zoneState, [service]);
-  const request = await prepareServiceChange(sources, state, wanted, flags);
-  return given?.from ? { ...request, provide: () => bundles.upload() } : request;
+  const request = await prepareServiceChange(sources, state, { ...wanted, bundles: read?.bundles }, flags);
+  return read && given?.from ? { ...request, provide: () => read.bundles.upload() } : request;
 }
 
 /** @throws {ClientError} if the zone has no such service */
@@ -157,9 +159,15 @@ function scaled(service: string, spec: ServiceSpec, count: number | 'all'): Serv
   if (autoscaler)
     throw new ClientError(
       'refused',
-      `Cannot scale "${service}": HorizontalPodAutoscaler "${autoscaler.name}" does`,
+      `Cannot scale "${service}": ${autoscaler.kind} "${autoscaler.name}" does`,
       { expectation: 'a change of its minReplicas in the manifests' },
     );
+  if (spec.from?.application && count !== 'all')
+    return {
+      ...spec,
+      num_instances: Math.min(MAX_INSTANCES, count || 1),
+      from: { ...spec.from, replicas: count },
+    };
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
     { num_instances: count },
@@ -184,15 +192,25 @@ function scaled(service: string, spec: ServiceSpec, count: number | 'all'): Serv
 async function prepareServiceRollback(
   sources: RequestDependencies,
   name: string,
-  service: string,
+  serviceOrApplication: string,
   { to, ...flags }: RollFlags & { readonly to?: number },
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
+  const [service] = servicesNamed(zoneState, serviceOrApplication);
   const revisions = await readRevisions(sources.context, zoneState, service);
   const state = await withRunningServices(sources, zoneState, [service]);
   const committed = to === undefined ? specBeforeUnfinishedRoll(state.ground, service, flags) : undefined;
-  const spec = committed ?? selectRollbackRevision(revisions, zoneState, service, to).spec;
-  const request = await prepareServiceChange(sources, state, { service, spec }, flags);
+  const revision = committed ? undefined : selectRollbackRevision(revisions, zoneState, service, to);
+  const spec = (committed ?? revision?.spec) as ServiceSpec;
+  const together = isReleased(spec, zoneState.recorded[service])
+    ? await othersAtRevision(sources.context, zoneState, service, revision)
+    : undefined;
+  const request = await prepareServiceChange(
+    sources,
+    state,
+    { service, spec, ...defined({ together }) },
+    flags,
+  );
   // A queued rollback must not pass the rolls that it is meant to follow.
   return request.input.queued ? request : { ...request, input: { ...request.input, urgent: true } };
 }

@@ -2,14 +2,17 @@ import { randomBytes } from 'node:crypto';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText, writeTextIfUnchanged } from '../../connections/zone-store.ts';
-import { bundleKey, BUNDLES_FOLDER } from '../../domain/services/spec/deployment.ts';
+import { bundleKey, BUNDLES_FOLDER, objectKey } from '../../domain/services/spec/deployment.ts';
 import { uploadSealed } from './resource-secrets.ts';
+import { labelOf, type ManifestObject } from '../applications/read.ts';
+import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
 
-/** Holds the contents of services' manifests from when they are read until the operation starts. */
+/** Holds the contents of services' manifests from when they are read until a plan or an operation needs them. */
 export class PendingBundles {
   /** The context is loaded on first use, so that a bad file is reported without one. */
   readonly #sources: { readonly context: ZonewrightContext };
   readonly #texts = new Map<string, string>();
+  readonly #objects = new Set<readonly ManifestObject[]>();
 
   constructor(sources: { readonly context: ZonewrightContext }) {
     this.#sources = sources;
@@ -27,14 +30,26 @@ export class PendingBundles {
     });
   }
 
-  add(digest: string, text: string): void {
+  add(digest: string, text: string, objects: readonly ManifestObject[]): void {
     this.#texts.set(digest, text);
+    this.#objects.add(objects);
   }
 
+  /** Names the file, the line and the object. @param key an `objectKey` */
+  originOf(key: string): string | undefined {
+    const found = [...this.#objects]
+      .flat()
+      .find(({ object, namespace }) => objectKey({ ...objectRefOf(object, namespace), namespace }) === key);
+    return found && labelOf(found);
+  }
+
+  /** Uploads each bundle once. */
   async upload(): Promise<void> {
-    for (const [digest, text] of this.#texts)
+    for (const [digest, text] of this.#texts) {
       await withAws(this.#sources.context, (aws) =>
         uploadSealed(aws, this.#sources.context.store.bucket, bundleKey(digest), text),
       );
+      this.#texts.delete(digest);
+    }
   }
 }

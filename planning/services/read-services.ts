@@ -18,8 +18,8 @@ import { readUserFile, readYamlFile, type UserDocument, readPastLimit } from '..
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
 import { kubernetesObjectsIn, readKubernetesManifests } from '../zones/manifest-files.ts';
-import { holdsKubernetesObjects } from './manifests/read.ts';
-import { resolveManifestPaths, servicesInManifests, type ManifestOptions } from './manifests/services.ts';
+import { holdsKubernetesObjects } from '../applications/read.ts';
+import { resolveManifestPaths, servicesInManifests, type ManifestOptions } from '../applications/services.ts';
 import { MAX_RENDERED_RESOURCES_BYTES } from '../../domain/zone/kubernetes/initial-resources.ts';
 
 /**
@@ -27,17 +27,40 @@ import { MAX_RENDERED_RESOURCES_BYTES } from '../../domain/zone/kubernetes/initi
  *
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
-export async function readServices(file: UserDocument, options: ManifestOptions = {}): Promise<ServicesSpec> {
+export const readServices = async (
+  file: UserDocument,
+  options: ManifestOptions = {},
+): Promise<ServicesSpec> => (await openServices(file)).read(options);
+
+export interface OpenedServices {
+  /** False for a services file, even if it names manifests. */
+  readonly holdsManifests: boolean;
+  /** Can be called again, also for the standard input. */
+  readonly read: (options: ManifestOptions) => Promise<ServicesSpec>;
+}
+
+export async function openServices(file: UserDocument): Promise<OpenedServices> {
   // An inline document may be planned by a Temporal worker, whose files it must not name.
   if (typeof file !== 'string')
-    return servicesFromDocument(await readYamlFile(file, 'the services', servicesSchema), file.name);
+    return {
+      holdsManifests: false,
+      read: async () =>
+        servicesFromDocument(await readYamlFile(file, 'the services', servicesSchema), file.name),
+    };
   const isFolder = await stat(file).then(
     (found) => found.isDirectory(),
     () => false,
   );
-  if (isFolder) return servicesFromDocument(await servicesInFolder(file, options), file);
-  const name = inputName(file);
-  return servicesFromDocument(await servicesWrittenIn(await readServicesInput(file), name, options), name);
+  if (isFolder)
+    return {
+      holdsManifests: true,
+      read: async (options) => servicesFromDocument(await servicesInFolder(file, options), file),
+    };
+  const [name, bytes] = [inputName(file), await readServicesInput(file)];
+  return {
+    holdsManifests: holdsKubernetesObjects(bytes),
+    read: async (options) => servicesFromDocument(await servicesWrittenIn(bytes, name, options), name),
+  };
 }
 
 /** Names a path, or `-`, in messages. */

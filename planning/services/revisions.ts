@@ -35,7 +35,11 @@ export function selectRollbackRevision(
   service: string,
   to: number | undefined,
 ): Revision {
-  const now = committedSpecOf({ recorded }, service);
+  const committed = committedSpecOf({ recorded }, service);
+  // This mark is no change of the service itself.
+  const now = committed?.from
+    ? { ...committed, from: { ...committed.from, isSuperseded: undefined } }
+    : committed;
   const found = revisions.findLast((one) =>
     to === undefined ? !isEqualJson(one.spec, now) : one.revision === to,
   );

@@ -23,22 +23,27 @@ import type { PlanningState } from './running-services.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { withDeprecatedServiceChangeFields } from '../compat/json-fields.ts';
+import { withDeprecatedServiceChangeFields, releasedServiceFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
-import { checkManifestsInZone } from './manifests/zone-checks.ts';
+import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
+import { compareWithZone, type ComparedRelease } from '../applications/live-plan.ts';
+import { isReleased, planServiceRelease } from '../../domain/applications/plan.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import type { PendingBundles } from '../secrets/bundles.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
-export interface WantedChange extends Pick<DesiredService, 'service' | 'spec' | 'restart'> {
+export interface WantedChange extends Pick<DesiredService, 'service' | 'spec' | 'restart' | 'together'> {
   /** The same change, made to the spec of the roll that is open. It counts only for a change that queues behind it. */
   readonly afterOpenRoll?: ServiceSpec | undefined;
+  readonly bundles?: PendingBundles | undefined;
 }
 
 /** Plans a roll of one service to a spec. The spec is not revalidated: an older release might have stored it. */
 export async function prepareServiceChange(
   sources: RequestDependencies,
   { ground: zoneState, running }: PlanningState,
-  { afterOpenRoll, ...wanted }: WantedChange,
+  { afterOpenRoll, bundles, ...wanted }: WantedChange,
   flags: RollFlags,
 ): Promise<Request> {
   const { context } = sources;
@@ -48,25 +53,28 @@ export async function prepareServiceChange(
   const versioned = (spec: ServiceSpec): Promise<ServiceSpec> =>
     withVersions(sources, zoneState, service, spec);
   const desired = { ...wanted, options, spec: await versioned(wanted.spec) };
-  const plan = planServiceChangeOrThrow(buildChangeRequest(zoneState, desired, running[service]));
-  assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const notes = serviceSpecWarnings(service, desired.spec);
+  const isQueued = flags.queue === true || flags.supersede === true;
+  const { lines, hash, plan, applications } = isReleased(desired.spec, recorded[service])
+    ? await planRelease(sources, zoneState, desired, { bundles, isQueued })
+    : await planNumberedChange(sources, { ground: zoneState, running }, desired);
   const request: Request = {
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
-    plan: [
-      serviceChangeText(plan, committedSpecOf(zoneState, service)),
-      ...notes.map((line) => `note: ${rewordForDisplay(line)}`),
-      ...(await checkManifestsInZone(sources, zone, [plan])),
-      ...('next' in plan ? olderBorderNotes(zoneState) : []),
-    ].join('\n'),
-    document: { plan: withDeprecatedServiceChangeFields(plan), notes, hash: plan.hash },
-    hash: plan.hash,
-    input: { environment, zone, bucket: context.store.bucket, ...desired },
+    plan: [lines[0], ...notes.map((line) => `note: ${rewordForDisplay(line)}`), ...lines.slice(1)].join('\n'),
+    document: { plan, notes, hash },
+    hash,
+    input: {
+      environment,
+      zone,
+      bucket: context.store.bucket,
+      ...desired,
+      ...(applications && { applications }),
+    },
     done: rolledText,
   };
-  if (!flags.queue && !flags.supersede) return request;
+  if (!isQueued) return request;
   const [base, next] = [recorded[service]?.spec, afterOpenRoll && (await versioned(afterOpenRoll))];
   const ifCommitted =
     base && next && !isEqualJson(next, desired.spec) ? { base: specHash(base), spec: next } : undefined;
@@ -77,6 +85,69 @@ export async function prepareServiceChange(
     { ...desired, ...(ifCommitted && { ifCommitted }) },
     flags,
   );
+}
+
+interface PlannedChange {
+  /** The plan's text, and then any notes. */
+  readonly lines: readonly string[];
+  readonly hash: string;
+  readonly plan:
+    ReturnType<typeof withDeprecatedServiceChangeFields> | ReturnType<typeof releasedServiceFields>;
+  readonly applications?: string[] | undefined;
+}
+
+async function planNumberedChange(
+  sources: RequestDependencies,
+  { ground, running }: PlanningState,
+  desired: DesiredService,
+): Promise<PlannedChange> {
+  const [{ zone, recorded }, { service }] = [ground, desired];
+  const plan = planServiceChangeOrThrow(buildChangeRequest(ground, desired, running[service]));
+  assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
+  const lines = [
+    serviceChangeText(plan, committedSpecOf(ground, service)),
+    ...(await checkManifestsInZone(sources, zone, [plan])),
+    ...('next' in plan ? olderBorderNotes(ground) : []),
+  ];
+  const applications = 'next' in plan && plan.replaces ? [plan.replaces.application] : undefined;
+  return { lines, hash: plan.hash, plan: withDeprecatedServiceChangeFields(plan), applications };
+}
+
+/** @throws {ZonewrightError} `Conflict` if the Deployment already matches its spec */
+async function planRelease(
+  sources: RequestDependencies,
+  zoneState: ZoneState,
+  desired: DesiredService,
+  { bundles, isQueued }: Pick<WantedChange, 'bundles'> & { readonly isQueued: boolean },
+): Promise<PlannedChange> {
+  const [{ zone, recorded }, { service }] = [zoneState, desired];
+  const planned = planServiceRelease(zoneState, desired);
+  const claims = planned.releases.flatMap(({ services }) =>
+    services.map((one) => [one.service, one.definition] as const),
+  );
+  assertNamesAndPortsFree(zone, Object.fromEntries(claims), routingClaimsByService(recorded));
+  const { releases, lines, hash, hasChanges, applications } = await compareWithZone(
+    sources,
+    planned,
+    bundles,
+  );
+  const version = recorded[service]?.version;
+  if (!hasChanges && !isQueued)
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot change "${service}" of ${zone}: version ${version} is already running`,
+      {
+        details: { zone, service, version, isUnchanged: true },
+      },
+    );
+  const isOwn = (one: { readonly service: string }): boolean => one.service === service;
+  const own = releases.find(({ plan }) => plan.services.some(isOwn)) as ComparedRelease;
+  return {
+    lines: [lines.join('\n')],
+    hash,
+    applications,
+    plan: releasedServiceFields(own, own.plan.services.findIndex(isOwn)),
+  };
 }
 
 /** Sets the versions of a spec's secrets and OAuth 2.0 clients. */

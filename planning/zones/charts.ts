@@ -2,7 +2,6 @@
 import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { sha256Hex } from '../../domain/hash.ts';
@@ -18,6 +17,7 @@ import {
   type ObjectWithOrigin,
   type DocumentWithOrigin,
 } from './manifest-files.ts';
+import { hookOf, hooksOfEvent } from '../../domain/zone/kubernetes/helm-hooks.ts';
 
 export interface HelmSettings {
   /** Resolves the path of the `helm` binary. Called only if the zone has a chart. */
@@ -54,17 +54,14 @@ export async function renderChart(
   const defined = definitions.flatMap(({ object }) => apisDefinedByCrd(object));
   const documents = defined.length === 0 ? templates : await render(defined);
   const nameFor = nameGenerator(source.name);
-  const annotated = documents.map((document) => ({ document, hook: hookOf(document.value) }));
   const hooksOf = (event: string): HelmHook<ObjectWithOrigin>[] =>
-    annotated
-      .flatMap(({ document, hook }) => (hook?.events.includes(event) ? [{ document, ...hook }] : []))
-      .toSorted((a, b) => a.weight - b.weight || Number(a.name > b.name) - Number(a.name < b.name))
-      .map(({ document, policies }) => ({
-        objects: extractKubernetesObjects([document], nameFor),
-        deleteBefore: policies.length === 0 || policies.includes('before-hook-creation'),
-        deleteAfter: policies.includes('hook-succeeded'),
-      }));
-  const ordinary = annotated.flatMap(({ document, hook }) => (hook === undefined ? [document] : []));
+    hooksOfEvent(
+      event,
+      documents,
+      ({ value }) => value,
+      (document) => extractKubernetesObjects([document], nameFor),
+    );
+  const ordinary = documents.filter(({ value }) => hookOf(value) === undefined);
   return {
     definitions,
     preInstall: hooksOf(`pre-${action}`),
@@ -77,34 +74,6 @@ export async function renderChart(
 function nameGenerator(release: string): (prefix: string) => string {
   let count = 0;
   return (prefix) => `${prefix.slice(0, 58)}${sha256Hex(`${release}/${count++}`).slice(0, 5)}`;
-}
-
-const annotatedSchema = z.object({
-  metadata: z.object({ name: z.string().catch(''), annotations: z.record(z.string(), z.unknown()) }),
-});
-
-interface HookAnnotations {
-  readonly name: string;
-  readonly events: readonly string[];
-  readonly weight: number;
-  readonly policies: readonly string[];
-}
-
-function hookOf(document: unknown): HookAnnotations | undefined {
-  const { name = '', annotations = {} } = annotatedSchema.safeParse(document).data?.metadata ?? {};
-  if (annotations['helm.sh/hook'] === undefined) return undefined;
-  const textOf = (key: string): string => String((annotations[key] as string | number | undefined) ?? '');
-  const listOf = (key: string): string[] =>
-    textOf(key)
-      .toLowerCase()
-      .match(/[^\s,]+/g) ?? [];
-  const weight = textOf('helm.sh/hook-weight');
-  return {
-    name,
-    events: listOf('helm.sh/hook'),
-    weight: /^[-+]?\d+$/.test(weight) ? Number(weight) : 0,
-    policies: listOf('helm.sh/hook-delete-policy'),
-  };
 }
 
 /** Runs `helm template` and returns each document with the chart file that it came from. */

@@ -8,8 +8,9 @@ import {
   kubernetesObjectSchema,
   type KubernetesObject,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { decodeKubernetesManifest, isRecord, parseKubernetesManifests } from './manifest-text.ts';
+import { decodeKubernetesManifest, parseKubernetesManifests } from './manifest-text.ts';
 import { readPastLimit } from '../input/yaml-file.ts';
+import { isRecord } from '../../domain/applications/references.ts';
 
 export interface ObjectWithOrigin {
   readonly object: KubernetesObject;

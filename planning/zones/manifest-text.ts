@@ -6,6 +6,7 @@
 import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, type Scalar } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
 import { toNumberOrBigint, parseExactJson } from '../../domain/input/exact-json.ts';
+import { isRecord } from '../../domain/applications/references.ts';
 
 export interface KubernetesManifestDocument {
   readonly value: unknown;
@@ -205,9 +206,6 @@ class Resolver {
     return [[String(key as string | number | bigint | boolean), value]];
   }
 }
-
-export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const TRUE = /^(y|Y|yes|Yes|YES|true|True|TRUE|on|On|ON)$/;
 const FALSE = /^(n|N|no|No|NO|false|False|FALSE|off|Off|OFF)$/;

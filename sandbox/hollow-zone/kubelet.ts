@@ -1,6 +1,7 @@
 /**
  * A simulated kubelet whose pods are HTTP servers in this process. They become ready after a delay and stop at
- * once. An image from a registry whose name ends in `.invalid` cannot be pulled. `applications.ts` has other faults.
+ * once, or after the sleep of their `preStop` hook. An image from a registry whose name ends in `.invalid` cannot be pulled.
+ * The pod of a Job ends instead of becoming ready. `applications.ts` has other faults.
  */
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
@@ -65,10 +66,14 @@ class HollowKubelet {
     const instance = this.#instances.get(uid);
     if (deletionTimestamp !== undefined) {
       this.#changed.delete(uid);
+      if (this.#deleted.has(uid)) return;
+      this.#deleted.add(uid);
+      const preStopSeconds = pod.spec?.containers[0]?.lifecycle?.preStop?.sleep?.seconds;
+      if (preStopSeconds && deletionGracePeriodSeconds !== 0)
+        await sleep(preStopSeconds * 1_000, undefined, { signal: this.#options.signal });
       instance?.abort();
       this.#instances.delete(uid);
-      if (deletionGracePeriodSeconds === 0 || this.#deleted.has(uid)) return;
-      this.#deleted.add(uid);
+      if (deletionGracePeriodSeconds === 0) return;
       const { core } = connectKubernetes(this.#options.access, this.#options.signal);
       const { name = '', namespace = '' } = pod.metadata ?? {};
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
@@ -108,10 +113,23 @@ class HollowKubelet {
           containerStatuses: [{ name, image, imageID: '', ready, state, ...history }],
         },
       );
+    if (pod.spec?.restartPolicy !== 'Always') {
+      await report(false);
+      await sleep(startMs, undefined, { signal });
+      const exitCode = exitsAfterMs === undefined ? 0 : 1;
+      const state = { terminated: { exitCode, message: exitCode === 0 ? 'done' : 'simulated crash' } };
+      const containerStatuses = [{ name, image, imageID: '', ready: false, state, ...history }];
+      return this.#setConditions(
+        pod,
+        {},
+        { phase: exitCode === 0 ? 'Succeeded' : 'Failed', containerStatuses },
+      );
+    }
     for (const sidecar of pod.spec?.containers.slice(1) ?? [])
       if (sidecar.ports?.[0])
         await serve(sidecar.image ?? '', { host: podIP, port: sidecar.ports[0].containerPort }, signal);
     for (; ; history.restartCount += 1) {
+      const startedAt = new Date().toISOString();
       await sleep(startMs, undefined, { signal });
       if (/^[^/]+\.invalid\//.test(image))
         return report(false, {
@@ -125,7 +143,9 @@ class HollowKubelet {
       if (exitsAfterMs === undefined) return;
       await sleep(exitsAfterMs, undefined, { signal });
       exit();
-      history.lastState = { terminated: { exitCode: 1, reason: 'Error', message: 'simulated crash' } };
+      history.lastState = {
+        terminated: { startedAt, exitCode: 1, reason: 'Error', message: 'simulated crash' },
+      };
       await report(false, history.lastState);
     }
   }

@@ -38,6 +38,7 @@ const CONTROLLERS = [
   'statefulset',
   'deployment',
   'replicaset',
+  'job',
   'endpointslice',
   'garbage-collector',
   'horizontal-pod-autoscaler',

@@ -35,7 +35,7 @@ import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { inActivity, retryActivity } from './run-handler.ts';
 import { asYaml, deployment, service } from '../services/manifest-fixtures.ts';
 import { readServices } from '../../planning/services/read-services.ts';
-import { AppliedObjects } from '../../activities/service/manifests/applied-objects.ts';
+import { AppliedObjects } from '../../activities/compat/stateful-set-manifests/applied-objects.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-parity-'));
 const kubeconfig = join(folder, 'kubeconfig');

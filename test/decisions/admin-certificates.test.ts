@@ -9,7 +9,7 @@ import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import type { Run } from './run.ts';
 import { activeZone } from './zones.ts';
-import { application, read } from '../services/manifest-fixtures.ts';
+import { application, readAsStatefulSets } from '../services/manifest-fixtures.ts';
 import { withServices } from './running-services.ts';
 
 function askForCertificate(): never {
@@ -87,7 +87,7 @@ decisionTable(
 );
 
 const [{ web: spec }, running] = await Promise.all(
-  ['two', 'one'].map((version) => read(application('web', { labels: { version } }))),
+  ['two', 'one'].map((version) => readAsStatefulSets(application('web', { labels: { version } }))),
 );
 const hardened = {
   [GRANT]: ['first'],

@@ -35,7 +35,7 @@ import {
 } from './recovery-fixture.ts';
 import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { GENESIS, HOSTS } from './genesis-fixtures.ts';
-import { deployment, read } from '../services/manifest-fixtures.ts';
+import { annotated, deployment, object, read, readAsStatefulSets } from '../services/manifest-fixtures.ts';
 
 const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
 const HTTP = { public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }] };
@@ -273,12 +273,19 @@ suite('a drill', () => {
       },
       legacy: { scheduling_group: 'rack' },
       portal: { oauth2_clients: [{ name: 'portal', version: OLD }] },
-      ...(await read([deployment('shop')])),
+      ...(await readAsStatefulSets([deployment('shop')])),
+      ...(await read([
+        deployment('upload'),
+        annotated(object('ServiceAccount', 'upload'), { 'eks.amazonaws.com/role-arn': 'arn' }),
+      ])),
+      ...(await read([deployment('worker')])),
       web: WITH_SIGN_IN,
     };
     const hosts = { cidr: '192.168.7.0/24' };
     const { outline, services: started } = await drill(documentsOf(services, { ...PRODUCTION, hosts }));
-    assert.deepEqual(Object.keys(outline.leftOut), ['legacy', 'portal', 'shop']);
+    assert.deepEqual(Object.keys(outline.leftOut), ['legacy', 'portal', 'shop', 'upload']);
+    assert.equal(started['worker'].from.isRestored, true);
+    assert.ok(outline.services.some(({ service }) => service === 'worker'));
     assert.deepEqual(
       outline.services.filter(({ request }) => request).map(({ service }) => service),
       ['api', 'web'],

@@ -42,7 +42,12 @@ import { activeZone } from '../decisions/zones.ts';
 import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';
 import { CALLER_ARN, memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { noteServices, type Recording } from './recording.ts';
-import { application, asYaml, autoscaler, read as readManifests } from '../services/manifest-fixtures.ts';
+import {
+  application,
+  asYaml,
+  autoscaler,
+  readAsStatefulSets as readManifests,
+} from '../services/manifest-fixtures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';

@@ -21,9 +21,9 @@ import { requestIdForServiceSecrets } from '../../domain/services/spec/secrets.t
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { memoryCloud } from './memory-cloud.ts';
 import { readSamples } from './stored-documents.ts';
-import { read as readManifests } from '../services/manifest-fixtures.ts';
+import { readAsStatefulSets as readManifests } from '../services/manifest-fixtures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
-import { readBundle } from '../../activities/service/manifests/bundles.ts';
+import { readBundle } from '../../activities/compat/stateful-set-manifests/bundles.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { issuerKeysHandler } from '../../activities/pki/issuer-keys-handler.ts';

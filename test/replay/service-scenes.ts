@@ -4,9 +4,10 @@ import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../services/harness.ts';
 import { HollowService } from '../services/hollow-service.ts';
-import { application, read } from '../services/manifest-fixtures.ts';
+import { application, readAsStatefulSets, deployment, hook, job } from '../services/manifest-fixtures.ts';
 import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { recordHistory } from './histories.ts';
+import { published, TestApplication } from '../services/applications.ts';
 
 const options = rollOptionsSchema.parse({ soakSeconds: 1 });
 
@@ -18,6 +19,7 @@ export async function recordServices(): Promise<void> {
     await rollBadRelease(web);
     await rollCanary(web);
     await rollManifests(lab);
+    await releaseApplication(lab);
   } finally {
     await lab.close();
   }
@@ -41,11 +43,30 @@ async function rollCanary(web) {
 }
 
 async function rollManifests(lab) {
-  const shopIn = (colour) => read(application('shop', { colour }), { texts: lab.bundles });
+  const shopIn = (colour) => readAsStatefulSets(application('shop', { colour }), { texts: lab.bundles });
   const applied = await lab.apply(await shopIn('blue'), options, false, ['shop']);
   await applied.result();
   console.log(await recordHistory('ApplyServices-manifests', applied));
   const rolled = await lab.change({ service: 'shop', spec: (await shopIn('green')).shop, options });
   await rolled.result();
   console.log(await recordHistory('RollingServiceUpdate-manifests', rolled));
+}
+
+async function releaseApplication(lab) {
+  const [app, more] = [new TestApplication(lab, 'store'), published('store')];
+  const spec = { strategy: { rollingUpdate: { maxSurge: '100%' } } };
+  const version = (tag) => [
+    ...application('store', { tag, spec }),
+    deployment('jobs'),
+    hook(job('migrate'), 'pre-upgrade'),
+  ];
+  await app.apply(version('1'), { more });
+  const applied = await app.start(version('2'), { more, options });
+  await applied.result();
+  console.log(await recordHistory('ApplyServices-application', applied));
+  const failed = await app.start(version('late-crash'), { more, options: { soakSeconds: 300 } });
+  await assert.rejects(failed.result());
+  console.log(await recordHistory('ApplyServices-bad-application', failed));
+  const { handle } = await app.change('jobs', { restart: true });
+  console.log(await recordHistory('RollingServiceUpdate-application', handle));
 }

@@ -29,8 +29,11 @@ import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 import { planActivities } from '../workflows/plan-activities.ts';
 import { bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
-import { serviceObjectsMutations } from '../../activities/service/manifests/objects-mutations.ts';
-import { manifestDryRunQueries } from '../../activities/service/manifests/dry-run-queries.ts';
+import { serviceObjectsMutations } from '../../activities/compat/stateful-set-manifests/objects-mutations.ts';
+import { manifestDryRunQueries } from '../../activities/compat/stateful-set-manifests/dry-run-queries.ts';
+import { deliveryName } from '../../domain/applications/release.ts';
+import { applicationMutations } from '../../activities/application/release-mutations.ts';
+import { applicationQueries } from '../../activities/application/plan-queries.ts';
 
 export const ZONE = 'zone03';
 type AnyActivity = (input: never) => Promise<unknown>;
@@ -64,6 +67,9 @@ export class ServiceHarness<Z extends TestZone> {
   readonly #delivered = new Map<string, string>();
   /** A hook that is awaited before each in-cluster activity, so that a test can act at that point. */
   beforeActivity: (activity: string) => Promise<void> = async () => undefined;
+  /** Like `beforeActivity`, after an activity has succeeded. */
+  afterActivity: (activity: string, input: never, runAgain: () => Promise<unknown>) => Promise<void> =
+    async () => undefined;
   readonly #env: TestWorkflowEnvironment;
   #workers: readonly Worker[] = [];
   #running: Promise<unknown> = Promise.resolve();
@@ -160,9 +166,17 @@ export class ServiceHarness<Z extends TestZone> {
     await Promise.all([this.zone.stop(), this.#env.teardown()]);
   }
 
-  readonly #deliver = async ({ service = '', wanted = '', former = '' }): Promise<void> => {
+  readonly #deliver = async ({
+    service = '',
+    purpose = undefined,
+    wanted = '',
+    former = '',
+  }): Promise<void> => {
     const texts = [wanted, former].flatMap((digest) => this.bundles.get(digest) ?? []);
-    this.#delivered.set(bundlesDeliveryId(service), JSON.stringify(texts));
+    this.#delivered.set(
+      bundlesDeliveryId(purpose ? deliveryName(service, purpose) : service),
+      JSON.stringify(texts),
+    );
   };
 
   #zoneActivities(): Record<string, AnyActivity> {
@@ -170,7 +184,9 @@ export class ServiceHarness<Z extends TestZone> {
     const held = Object.entries<AnyActivity>(zoneActivities(access)).map(([name, run]) => {
       const first = async (input: never) => {
         await this.beforeActivity(name);
-        return run(input);
+        const result = await run(input);
+        await this.afterActivity(name, input, () => run(input));
+        return result;
       };
       return [name, first] as const;
     });
@@ -228,9 +244,13 @@ const zoneActivities = (access: ServicesAccess) => {
   return {
     ...createActivitiesForResourceKinds(createServiceHandlers(access, settings), settings),
     ...guardMutationsWithZoneLock(
-      { ...serviceMutations(access), ...serviceObjectsMutations(access) },
+      { ...serviceMutations(access), ...serviceObjectsMutations(access), ...applicationMutations(access) },
       settings.permits,
     ),
-    ...asReadOnlyActivities({ ...serviceQueries(access), ...manifestDryRunQueries(access) }),
+    ...asReadOnlyActivities({
+      ...serviceQueries(access),
+      ...manifestDryRunQueries(access),
+      ...applicationQueries(access),
+    }),
   };
 };

@@ -1,6 +1,4 @@
 /** Small Kubernetes objects, and their reading as services. */
-import { stringify } from 'yaml';
-import { servicesFromDocument, servicesWrittenIn } from '../../planning/services/read-services.ts';
 
 export const object = (kind, name, fields = {}, apiVersion = 'v1') => ({
   apiVersion,
@@ -76,12 +74,23 @@ export const application = (name, { colour = 'blue', password = 'first-password'
   object('Secret', name, { stringData: { password } }),
 ];
 
-export const asYaml = (objects) => objects.map((one) => stringify(one)).join('---\n');
+export { asYaml, read, readAsStatefulSets } from './read-manifests.ts';
 
-export async function read(objects, { namespace = 'shop', texts = new Map(), key = 'key' } = {}) {
-  const bundles = { digestKey: async () => key, add: (digest, text) => texts.set(digest, text) };
-  return servicesFromDocument(
-    await servicesWrittenIn(Buffer.from(asYaml(objects)), 'app.yaml', { namespace, bundles }),
-    'app.yaml',
+export const annotated = (one, annotations) => ({ ...one, metadata: { ...one.metadata, annotations } });
+
+/** @param tag selects what the simulated pod does */
+export const job = (name, tag = '1', spec = {}) =>
+  object(
+    'Job',
+    name,
+    {
+      spec: {
+        backoffLimit: 0,
+        template: { spec: { restartPolicy: 'Never', containers: [{ name: 'job', image: `job:${tag}` }] } },
+        ...spec,
+      },
+    },
+    'batch/v1',
   );
-}
+
+export const hook = (one, events, more = {}) => annotated(one, { 'helm.sh/hook': events, ...more });

@@ -9,6 +9,7 @@ import { planKey } from '../../domain/store/plan.ts';
 import { expiredRecords, supersededVersions } from '../../domain/store/pruning.ts';
 import { pruneStore } from '../../workers/store-pruning.ts';
 import { BUCKET, openTestStore, type TestStore } from '../machine/stand-ins.ts';
+import { bundleKey } from '../../domain/services/spec/deployment.ts';
 
 const MANIFEST = 'zones/zone03/manifest.json';
 const RECORDS = [
@@ -69,6 +70,25 @@ test('keepRecordsDays deletes records, and nothing of a running operation, a bac
   assert.deepEqual(
     await storedKeys(),
     all.filter((key) => !RECORDS.includes(key)),
+  );
+});
+
+test('sealed manifests go a week after their last plan, unless a record, a revision or a backup names them', async () => {
+  const [record, revision, backup, replaced, planned] = ['a', 'b', 'c', 'd', 'e'].map((one) =>
+    one.repeat(64),
+  );
+  await store.put('secrets/manifests/digest-key', '"key"');
+  for (const digest of [record, revision, backup, replaced, planned, record])
+    await store.put(bundleKey(digest), '{}');
+  for (const digest of [replaced, record])
+    await store.put('zones/zone03/services.json', `{"bundle":"${digest}"}`);
+  await store.put('zones/zone04/revisions/web.json', `{"bundle":"${revision}"}`);
+  await store.put('zones/zone03/backups/b2/recovery.json', `{"key":"${bundleKey(backup)}"}`);
+  assert.equal(await prune(6 * DAY), 1, 'the earlier upload of the same manifests');
+  await prune(8 * DAY);
+  assert.deepEqual(
+    (await storedKeys()).filter((key) => key.startsWith('secrets/')),
+    [...[record, revision, backup].map(bundleKey), 'secrets/manifests/digest-key'],
   );
 });
 

@@ -20,6 +20,7 @@ import {
 } from './application/outside.ts';
 import { installMetricsServer } from './metrics-server.ts';
 import { OwnZone } from './own-zone.ts';
+import { testWholeRelease } from './application/whole-release.ts';
 
 const skip = await skipWithout('metrics-server', 'helm', 'postgresql');
 const example = (name) => readFileSync(join(root, 'examples/shop', name), 'utf8');
@@ -35,7 +36,7 @@ suite('an application written as ordinary manifests', { skip }, () => {
   const answer = async () =>
     (await fetch(`http://${border.publicIp}/shop/`, { headers: { connection: 'close' } })).text();
   const instances = async () =>
-    (await inShop('get', 'statefulsets', '-o=jsonpath={.items[*].status.readyReplicas}')).trim();
+    (await inShop('get', 'deployments', '-o=jsonpath={.items[*].status.readyReplicas}')).trim();
   const untilInstances = (count) =>
     until(
       `${count} instances`,
@@ -120,7 +121,7 @@ suite('an application written as ordinary manifests', { skip }, () => {
     await t.test('while its autoscaler adds an instance', () => untilInstances(3));
 
     await t.test('while a new ConfigMap rolls it, after which the autoscaler goes on', async () => {
-      assert.match((await good(...apply({ GREETING: 'Hello' }, 4))).stdout, /shop@4…6 serving/);
+      assert.match((await good(...apply({ GREETING: 'Hello' }, 4))).stdout, /3 pods of shop serving/);
       assert.match(await answer(), /^Hello/);
       await untilInstances(4);
     });
@@ -128,7 +129,8 @@ suite('an application written as ordinary manifests', { skip }, () => {
     await t.test('while a bad configuration is rolled back', async () => {
       const { code, stdout, stderr } = await run(...apply({ GREETING: 'Broken', OFFER_KEY: 'missing' }, 4));
       assert.notEqual(code, 0);
-      assert.match(stdout + stderr, /cannot run: container "shop" ended[^]*NoSuchKey/);
+      // S3 denies a missing key to a role that may not list the bucket.
+      assert.match(stdout + stderr, /cannot run: container "shop" ended[^]*AccessDenied/);
       assert.equal(await inShop('get', 'configmap', 'shop', '-o=jsonpath={.data.GREETING}'), 'Hello');
       assert.equal(await instances(), '4');
     });
@@ -141,7 +143,7 @@ suite('an application written as ordinary manifests', { skip }, () => {
 
     await t.test('while a worker node is removed', async () => {
       await zone.update({ 'workers.0.count': 1 });
-      assert.equal(await instances(), '3');
+      await untilInstances(3);
     });
 
     const [report, statuses] = [await load.stop(), (await inShop('logs', 'client')).trim().split('\n')];
@@ -163,7 +165,21 @@ suite('an application written as ordinary manifests', { skip }, () => {
     assert.match(await answer(), /^Later/);
   });
 
-  test('"service apply" brings it back after its namespace was deleted', async () => {
+  test('a restore of its deleted namespace brings it back, and so does "service apply"', async () => {
+    await good('etcd', 'backup', zone.name);
+    await kubectl(border, 'delete', 'namespace', 'shop', '--timeout=120s');
+    await good(
+      'etcd',
+      'restore',
+      zone.name,
+      'latest',
+      '--namespace',
+      'shop',
+      '--yes',
+      '--on-failure',
+      'keep',
+    );
+    await until('the restored application', 120, async () => (await answer()).startsWith('Later'));
     await kubectl(border, 'delete', 'namespace', 'shop', '--timeout=120s');
     await good(...apply({ GREETING: 'Later' }));
     assert.match(await answer(), /^Later/);
@@ -171,9 +187,13 @@ suite('an application written as ordinary manifests', { skip }, () => {
 
   test('"service rm" leaves only its namespace', async () => {
     await good('service', 'rm', zone.name, 'shop', '--yes', '--on-failure', 'keep');
-    assert.equal(await inShop('get', 'statefulsets,pods,services,secrets,hpa,rolebindings', '-o=name'), '');
+    assert.equal(
+      await inShop('get', 'deployments,replicasets,pods,services,secrets,hpa,rolebindings', '-o=name'),
+      '',
+    );
   });
 
+  testWholeRelease(zone);
   testOutsideAccess(zone);
   testAddOns(zone);
 });

@@ -17,6 +17,12 @@ import { withTaskQueue } from './queues.ts';
 
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
 const MUTATING_WAITS = [
+  'application.handOver',
+  'application.hooks',
+  'application.ready',
+  'application.settle',
+  'application.shift',
+  'application.start',
   'backup.deliverKey',
   'backup.replicate',
   'cluster.released',

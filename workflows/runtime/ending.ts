@@ -188,7 +188,7 @@ async function logFailure(callback: () => Promise<void>): Promise<void> {
 }
 
 /** Describes for the user what the rollback did with the resources that the operation created. */
-function rollbackText({ status, undos, stops }: Operation, kept: boolean): string {
+function rollbackText({ status, undos, stops, leftInPlace }: Operation, kept: boolean): string {
   const { stays, entries } = undos;
   if (stops.isAtCommitPoint) return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
   if (kept) return 'created resources were kept';
@@ -196,6 +196,7 @@ function rollbackText({ status, undos, stops }: Operation, kept: boolean): strin
     const since = entries.length > 0 ? '; later steps were undone' : '';
     return `${[...new Set(stays)].join(', ')}, and that is not undone${since}`;
   }
+  if (leftInPlace !== undefined) return 'its objects were put back';
   return entries.length + status.progress().steps.length === 0
     ? NOTHING_CREATED
     : ALL_UNDONE + hostsText(entries);
@@ -214,8 +215,10 @@ const hostsText = (entries: readonly UndoEntry[]): string =>
     )
     .join('');
 
-const wayBackText = ({ wayBack, hasCommitted }: Operation, kept: boolean): string =>
-  wayBack !== undefined && (hasCommitted || kept) ? `\n${wayBack}` : '';
+const wayBackText = ({ wayBack, leftInPlace, hasCommitted }: Operation, kept: boolean): string =>
+  [leftInPlace, hasCommitted || kept ? wayBack : undefined]
+    .map((text) => (text === undefined ? '' : `\n${text}`))
+    .join('');
 
 const namesOf = (stuck: readonly FailedUndo[]): string[] => stuck.map(({ step }) => step);
 

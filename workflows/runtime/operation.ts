@@ -94,6 +94,8 @@ export class Operation extends RunControl {
   carriedState: unknown;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
+  /** Says what no rollback undoes. It ends the message of every failure or abort. */
+  leftInPlace: string | undefined;
   /** How long each step and each undo may take before the user is asked (default: see `retries.ts`). */
   stepGiveUpMs: number | undefined;
 

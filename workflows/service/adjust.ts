@@ -28,7 +28,11 @@ import {
   waitUntilInstancesRegistered,
   waitUntilRoutersLoadDefinition,
 } from './waits.ts';
-import { applyServiceObjects, involvesManifests, settleServiceObjects } from './manifests.ts';
+import {
+  applyServiceObjects,
+  involvesManifests,
+  settleServiceObjects,
+} from './compat/stateful-set-manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 
 /** Patch id. Older runs stop the highest numbers whatever the health of the others. */

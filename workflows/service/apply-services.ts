@@ -1,12 +1,13 @@
 /**
  * ApplyServices: makes a zone's services match a services file, one service at a time.
  *
- * 1. Compare the running services with the file, and plan. Have the API server validate all Kubernetes manifests.
+ * 1. Compare the running services with the file, and plan. Compare each application with the cluster.
  * 2. Roll each service that needs new instances (`rollService`).
  * 3. Adjust each service that only needs scaling or a new definition (`updateServiceInPlace`).
- * 4. With `prune`, remove the services that the file does not name. No undo.
+ * 4. Release each application (`releaseApplication`).
+ * 5. With `prune`, remove the services that the file does not name. No undo.
  *
- * On failure only the current service is rolled back. Services that are finished keep their change.
+ * On failure only the current service or application is rolled back. Those that are finished keep their change.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
 import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
@@ -30,7 +31,9 @@ import { waitUntilServiceInstancesStopped } from './instances.ts';
 import { rollService, type RollResult } from './roll.ts';
 import { syncRecordWithRunningServices, assertNoAutoscalers } from './rolling-service-update.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
-import { deliverAndValidateManifests } from './manifests.ts';
+import { deliverAndValidateManifests } from './compat/stateful-set-manifests.ts';
+import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
+import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -45,7 +48,7 @@ export interface ApplyServicesResult {
 }
 
 type Input = InputOf<'ApplyServices'>;
-type List = 'rolls' | 'adjustments' | 'gone';
+type List = 'rolls' | 'adjustments' | 'releases' | 'gone';
 
 /** Progress through the plan, carried across continue-as-new. Each service in the plan is changed independently. */
 interface Checkpoint {
@@ -53,6 +56,10 @@ interface Checkpoint {
   /** Number of finished items. */
   readonly done: number;
   readonly rolled: readonly Pick<RollResult, 'instances' | 'stopped'>[];
+  /** For each release of the plan, what it does to the cluster. */
+  readonly lives?: readonly LivePlan[];
+  /** The services of applications that were not rolled. */
+  readonly released?: Readonly<Record<'adjusted' | 'unchanged' | 'removed', readonly string[]>>;
 }
 
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
@@ -63,19 +70,22 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
     const { outline, done } = checkpoint;
     const items = itemsOf(outline, input);
     for (const [list, at] of items.slice(done)) {
-      const rolled = await applyItem(operation, input, outline, list, at);
-      checkpoint = { outline, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
+      if (list === 'releases') checkpoint = await releaseItem(operation, input, checkpoint, at);
+      else {
+        const rolled = await applyItem(operation, input, outline, list, at);
+        checkpoint = { ...checkpoint, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
+      }
       if (checkpoint.done < items.length) await continueAsNewIfHistoryIsLong(operation, checkpoint);
     }
-    const { adjustments, unchanged, gone } = outline;
+    const [{ adjustments, unchanged, gone, left = [] }, { released }] = [outline, checkpoint];
     return {
       zone: input.zone,
-      adjusted: adjustments,
-      unchanged,
+      adjusted: [...adjustments, ...(released?.adjusted ?? [])],
+      unchanged: [...unchanged, ...(released?.unchanged ?? [])],
       rolled: checkpoint.rolled.map(({ instances }) => instances),
       stopped: checkpoint.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
-      removed: input.prune ? gone : [],
-      left: input.prune ? [] : gone,
+      removed: input.prune ? [...gone, ...(released?.removed ?? [])] : [],
+      left: input.prune ? [] : [...gone, ...left],
     };
   });
 
@@ -89,15 +99,19 @@ async function storeInlineServices(operation: Operation, { bucket }: Input, raw:
   await scheduleMutation['services.store']({ bucket, text: inline.text }, operation, options);
 }
 
-const itemsOf = ({ rolls, adjustments, gone }: ApplyOutline, { prune }: Input): [List, number][] => [
+const itemsOf = (
+  { rolls, adjustments, releases = [], gone }: ApplyOutline,
+  { prune }: Input,
+): [List, number][] => [
   ...rolls.map((_, at): [List, number] => ['rolls', at]),
   ...adjustments.map((_, at): [List, number] => ['adjustments', at]),
+  ...releases.map((_, at): [List, number] => ['releases', at]),
   ...(prune ? gone : []).map((_, at): [List, number] => ['gone', at]),
 ];
 
 /** Describes the running services, makes the plan and gets it approved. */
 async function planAndApprove(operation: Operation, input: Input): Promise<Checkpoint> {
-  const { zone, bucket, services, only, changes } = input;
+  const { zone, bucket, services, only, changes, applications } = input;
   const all = await operation.read['services.names']({ bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
   const running = await readServicesInBatches(names, (batch) => {
@@ -107,7 +121,9 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   for (const [service, found] of Object.entries(running)) assertNoAutoscalers(service, found);
   const recorded = await readRecordedServices(operation, input, names);
   // Correct the record only for services that this operation has locked. Other operations might be changing the others.
-  const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
+  const held = Object.entries(running).filter(
+    ([service]) => changes?.includes(service) ?? applications === undefined,
+  );
   await syncRecordWithRunningServices(
     createServicesRecorder(operation, input, recorded),
     recorded,
@@ -117,16 +133,50 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
     Object.entries(running).map(([name, found]) => [name, runningServiceOf(found)]),
   );
   const outline = await storePlanAndReturnSummary(operation, 'ApplyServices', { ...input, running: current });
-  await obtainPlanApproval(operation, outline.hash, `change services of ${zone}`);
+  const lives: LivePlan[] = [];
+  for (const at of outline.releases?.keys() ?? [])
+    lives.push(
+      await compareWithCluster(operation, await readPlanItem(operation, 'ApplyServices', 'releases', at)),
+    );
+  await obtainPlanApproval(operation, hashWithLivePlans(outline.hash, lives), `change services of ${zone}`);
   checkLockScope(outline, input);
   for (const [list, at] of itemsOf(outline, input))
-    if (list !== 'gone' && outline.fromManifests?.includes(outline[list][at] ?? ''))
+    if (
+      (list === 'rolls' || list === 'adjustments') &&
+      outline.fromManifests?.includes(outline[list][at] ?? '')
+    )
       await deliverAndValidateManifests(operation, await readPlanItem(operation, 'ApplyServices', list, at));
-  return { outline, done: 0, rolled: [] };
+  return { outline, done: 0, rolled: [], ...(lives.length > 0 && { lives }) };
+}
+
+async function releaseItem(
+  operation: Operation,
+  { bucket }: Input,
+  checkpoint: Checkpoint,
+  at: number,
+): Promise<Checkpoint> {
+  const plan = await readPlanItem(operation, 'ApplyServices', 'releases', at);
+  const results = await releaseApplication(operation, plan, checkpoint.lives?.[at] as LivePlan, bucket);
+  const of = (kind: ServiceResult['kind']): RollResult[] =>
+    results.filter((one) => one.kind === kind).map(({ result }) => result);
+  const namesOf = (some: readonly { readonly service: string }[]): string[] =>
+    some.map(({ service }) => service);
+  const { adjusted = [], unchanged = [], removed = [] } = checkpoint.released ?? {};
+  return {
+    ...checkpoint,
+    done: checkpoint.done + 1,
+    rolled: [...checkpoint.rolled, ...of('rolled')],
+    released: {
+      adjusted: [...adjusted, ...namesOf(of('adjusted'))],
+      unchanged: [...unchanged, ...namesOf(of('unchanged'))],
+      removed: [...removed, ...namesOf(plan.request.removed)],
+    },
+  };
 }
 
 /** @throws {ApplicationFailure} `Conflict` if the plan changes a service that the operation has not locked */
-function checkLockScope(outline: ApplyOutline, { changes, prune }: Input): void {
+function checkLockScope(outline: ApplyOutline, { applications, prune, ...input }: Input): void {
+  const { changes = applications && [] } = input;
   const others = changedServices(outline, prune).filter((service) => changes?.includes(service) === false);
   if (others.length === 0) return;
   throw ApplicationFailure.nonRetryable(
@@ -140,7 +190,7 @@ async function applyItem(
   operation: Operation,
   input: Input,
   outline: ApplyOutline,
-  list: List,
+  list: Exclude<List, 'releases'>,
   at: number,
 ): Promise<RollResult[]> {
   const service = outline[list][at] ?? '';

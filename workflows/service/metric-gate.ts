@@ -1,14 +1,17 @@
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import { formatMetricGateThreshold, type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { askIgnoringNaN } from '../compat/nan-gates.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { serviceWaitOptions } from './waits.ts';
+import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 
 export const metricGateText = (gate: MetricGate): string =>
   `${gate.query} to be ${formatMetricGateThreshold(gate)}`;
 
 /** Waits until a metric gate, a Prometheus query, is within its bounds. */
-export const waitForMetricGate = (operation: Operation, plan: RollPlan, gate: MetricGate): Promise<void> =>
+export const waitForMetricGate = (
+  operation: Operation,
+  plan: ServiceWaitParams,
+  gate: MetricGate,
+): Promise<void> =>
   askIgnoringNaN(gate, (query) =>
     operation.waitOrThrow['service.gate']({ ...gate, query }, serviceWaitOptions(plan, metricGateText(gate))),
   );

@@ -41,6 +41,8 @@ export interface ServicesRecorder {
   finish(plan: Settled): Promise<void>;
   /** Writes the given entries to `services.json`, keyed by service name. `null` removes a service. */
   note(services: Readonly<Record<string, ServiceEntry | null>>): Promise<void>;
+  /** Like `note`, and adds a revision for each service. */
+  revise(services: Readonly<Record<string, ServiceEntry | null>>): Promise<void>;
 }
 
 type Settled = Pick<RollPlan, 'service' | 'spec' | 'next' | 'definition'> & Pick<ServiceDetails, 'placement'>;
@@ -57,7 +59,7 @@ export function createServicesRecorder(
   const { actor, actorName = actor, reason } = operation.input;
   const write = async (services: Readonly<Record<string, ServiceEntry | null>>, revised = {}) => {
     const at = new Date().toISOString();
-    const summary = `recording the state of ${Object.keys(services).join(', ')}`;
+    const summary = `recording the state of ${Object.keys(services).join(', ')}`.slice(0, 200);
     const entries = Object.fromEntries(
       Object.entries(services).map(([name, one]) => [
         name,
@@ -99,8 +101,11 @@ export function createServicesRecorder(
       await note({ [service]: left && definition ? { ...left, definition } : left });
     }
   });
+  const revise: ServicesRecorder['revise'] = (services) =>
+    write(services, { revisedBy: { actor: actorName, reason } });
   return {
     note,
+    revise,
     beginRoll: async (plan) => {
       open.set(plan.service, plan);
       await note({ [plan.service]: { ...detailsDuringRoll(plan), generations: [...plan.old, plan.next] } });
@@ -115,7 +120,7 @@ export function createServicesRecorder(
     finish: async (plan) => {
       open.delete(plan.service);
       const settled = { ...detailsOfNext(plan), generations: [plan.next] };
-      await write({ [plan.service]: settled }, { revisedBy: { actor: actorName, reason } });
+      await revise({ [plan.service]: settled });
     },
   };
 }

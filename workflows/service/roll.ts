@@ -15,8 +15,13 @@ import { serviceWaitOptions, stepDeadlineMs } from './waits.ts';
 import { GuardedRoll } from './guarded-roll.ts';
 import { rollWithoutSplit } from './roll-without-split.ts';
 import { splitsTraffic } from './soak.ts';
-import { applyServiceObjects, involvesManifests, settleServiceObjects } from './manifests.ts';
+import {
+  applyServiceObjects,
+  involvesManifests,
+  settleServiceObjects,
+} from './compat/stateful-set-manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
+import { deleteReplacedDeployment } from './application/replaced-deployment.ts';
 
 export interface RollResult {
   readonly service: string;
@@ -114,6 +119,7 @@ async function commit(
         operation.mutate['service.settle'](what, `deleting the stopped generations of ${service}`, zone),
       );
       await inParallel(settled, recorder.finish(plan));
+      if (plan.replaces) await deleteReplacedDeployment(operation, plan);
       if (involvesManifests(plan)) await settleServiceObjects(operation, plan, next.generation);
     },
   );

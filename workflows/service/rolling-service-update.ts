@@ -11,14 +11,14 @@
  * 5. Wait for the soak time and the metric gate, and until the old instances have no connections.
  * 6. Commit point: stop and delete the old generations, and record the revision.
  *
- * For a service from manifests, their other objects are validated and applied first. Undo: apply the former ones.
+ * A service from manifests is a Deployment, and is released with its application: see `application/release.ts`.
  *
  * If no instance has to be replaced, `updateServiceInPlace` scales the running generation instead. `steps.ts` links each step
  * that has an undo to its resource handler.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
-import { operations } from '../../domain/operations.ts';
+import { operations, type InputOf } from '../../domain/operations.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { isRoll, queuedChangeHash, specOfQueuedChange } from '../../domain/services/plan/change.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
@@ -34,7 +34,11 @@ import { inParallel } from '../runtime/parallel.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
-import { deliverAndValidateManifests, involvesManifests } from './manifests.ts';
+import { deliverAndValidateManifests, involvesManifests } from './compat/stateful-set-manifests.ts';
+import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
+import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
+import type { ServiceReleasePlan } from '../../domain/applications/plan.ts';
+import type { Operation } from '../runtime/operation.ts';
 
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, async (operation, input) => {
@@ -55,6 +59,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     const [current, ...others] = running.generations;
     const isUpToDate =
       others.length === 0 &&
+      input.together === undefined &&
       !input.restart &&
       recorded?.committed === undefined &&
       isEqualJson(recorded?.spec, spec);
@@ -68,12 +73,28 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
         cut: [],
       };
     const plan = await makePlan(operation, 'RollingServiceUpdate', { ...input, spec, running });
+    if ('releases' in plan) return releaseService(operation, plan, input, what);
     await obtainPlanApproval(operation, plan.hash, what);
     if (involvesManifests(plan)) await deliverAndValidateManifests(operation, plan);
     return isRoll(plan)
       ? rollService(operation, plan, found, recorder)
       : updateServiceInPlace(operation, plan, found, recorder);
   });
+
+async function releaseService(
+  operation: Operation,
+  { releases, hash }: ServiceReleasePlan,
+  { service, bucket }: InputOf<'RollingServiceUpdate'>,
+  what: string,
+): Promise<RollResult> {
+  const lives: LivePlan[] = [];
+  for (const plan of releases) lives.push(await compareWithCluster(operation, plan));
+  await obtainPlanApproval(operation, hashWithLivePlans(hash, lives), what);
+  const results: ServiceResult[] = [];
+  for (const [at, plan] of releases.entries())
+    results.push(...(await releaseApplication(operation, plan, lives[at] as LivePlan, bucket)));
+  return (results.find(({ result }) => result.service === service) as ServiceResult).result;
+}
 
 /** Updates the zone's `services.json` to match the running services. A client makes the same correction for its plan. */
 export async function syncRecordWithRunningServices(

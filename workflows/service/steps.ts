@@ -104,7 +104,7 @@ const budgetSteps = ({ zone, service, spec, budget }: RollPlan): PlannedStep[] =
         },
       ];
 
-const definitionStep = (
+export const definitionStep = (
   name: string,
   {
     service,

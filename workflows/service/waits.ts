@@ -91,12 +91,12 @@ export function waitUntilRoutersLoadDefinition(
 export async function waitUntilInstancesDrained(
   operation: Operation,
   target: ServiceWaitParams,
-  going: readonly Generation[],
+  going: readonly Pick<Generation, 'first' | 'count'>[],
   drainSeconds: number,
   wait: Operation['waitFor'] = operation.waitFor,
+  text: string = going.map((one) => formatServiceInstanceRange(target.service, one)).join(', '),
 ): Promise<readonly string[]> {
   const { service } = target;
-  const text = going.map((one) => formatServiceInstanceRange(service, one)).join(', ');
   const { cut } = await retryWhileFrozen(operation, target, () =>
     wait['service.drained'](
       { service, going: going.map(({ first, count }) => ({ first, count })), drainSeconds },
@@ -112,6 +112,23 @@ export async function waitUntilInstancesDrained(
   );
   return cut;
 }
+
+/** Like `waitUntilInstancesDrained`, for the pods of a Deployment, whose numbers are not successive. */
+export const waitUntilPodsDrained = (
+  operation: Operation,
+  target: ServiceWaitParams,
+  numbers: readonly number[],
+  drainSeconds: number,
+  wait: Operation['waitFor'] = operation.waitFor,
+): Promise<readonly string[]> =>
+  waitUntilInstancesDrained(
+    operation,
+    target,
+    numbers.map((first) => ({ first, count: 1 })),
+    drainSeconds,
+    wait,
+    `the old pods of ${target.service}`,
+  );
 
 /** How long each step and each undo of a service's change may take: `--give-up`, plus the time to drain instances and to stop them. */
 export const stepDeadlineMs = ({

@@ -9,10 +9,18 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { clusterProblems, type ClusterState, type ClusterStateOptions } from '../../domain/cluster.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { scheduleReadOnlyActivity, type ReadActivityResult } from '../runtime/activities.ts';
+import {
+  scheduleReadOnlyActivity,
+  type ReadActivityResult,
+  scheduleMutation,
+} from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
 import { serviceDeploymentSchema } from '../../domain/services/spec/deployment.ts';
+import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
+import { serviceName } from '../../domain/discovery/values.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { workflowInfo } from '@temporalio/workflow';
 
 const nodeInput = z.strictObject({
   zone: z.string().min(1),
@@ -97,6 +105,32 @@ export async function inspectPodTemplates(raw: unknown): Promise<ReadActivityRes
   return scheduleReadOnlyActivity['manifests.checkPods'](
     { deployments },
     shortTimeouts('validating pod templates'),
+    zone,
+  );
+}
+
+const releaseInput = zoneInput.extend({
+  request: z.custom<ReleaseRequest>(
+    (value) =>
+      z.object({ application: serviceName, deployments: z.array(z.unknown()) }).safeParse(value).success,
+  ),
+});
+
+/** Compares an application with the cluster, for a plan. Its bundle must be in the zone store. */
+export async function inspectApplication(raw: unknown): Promise<LivePlan> {
+  const { zone, request } = parse(releaseInput, raw, 'the input of LookAtApplication');
+  const { application: service, bundle: wanted } = request;
+  const lease = { none: workflowInfo().workflowId };
+  const delivering = shortTimeouts(`delivering the manifests of ${service}`, MINUTE);
+  if (wanted !== undefined)
+    await scheduleMutation['manifests.deliver'](
+      { zone, service, purpose: 'plan', wanted },
+      { lease },
+      delivering,
+    );
+  return scheduleReadOnlyActivity['application.plan'](
+    { request },
+    shortTimeouts(`comparing ${service} with the cluster`, 4 * MINUTE),
     zone,
   );
 }

@@ -30,6 +30,8 @@ import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { checkCluster, checkObjectReadiness, whyUnhealthy } from './inspect.ts';
 import { InstanceHistory, STRICT_SOAK } from '../manifest/instance-history.ts';
+import { readServicesInBatches } from '../manifest/services.ts';
+import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;
@@ -133,7 +135,7 @@ const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): Chil
  */
 async function copyServices(
   operation: Operation,
-  { zone, to }: UpgradePlan,
+  { zone, to, hasDeployments }: UpgradePlan,
   bucket: string,
   before = '',
 ): Promise<string> {
@@ -141,14 +143,31 @@ async function copyServices(
     const copy = { bucket, from: zone, to };
     const services = await operation.mutate['services.copy'](copy, `reading the services of ${zone}`);
     if (services === applied) return applied;
+    const inheritedCounts = hasDeployments ? await deploymentCounts(operation, { zone, bucket }) : undefined;
     await runChildOperation(operation, {
       type: 'ApplyServices',
       id: `services-${to}`,
       what: `start the services of ${zone} in ${to}`,
-      input: { zone: to, bucket, services },
+      input: { zone: to, bucket, services, ...(inheritedCounts && { inheritedCounts }) },
     });
     applied = services;
   }
+}
+
+/** The new zone gets all traffic at once, so each Deployment starts with as many pods as it has in the old one. */
+async function deploymentCounts(
+  operation: Operation,
+  place: { readonly zone: string; readonly bucket: string },
+): Promise<Record<string, number>> {
+  const names = await operation.read['services.names'](place, 'listing the services');
+  const found = await readServicesInBatches(names, (services) =>
+    operation.read['services.look']({ services }, 'counting the pods of the services', place.zone),
+  );
+  return Object.fromEntries(
+    Object.entries(found).flatMap(([service, { generations }]) =>
+      generations.filter(({ first }) => first === WHOLE_DEPLOYMENT).map(({ count }) => [service, count]),
+    ),
+  );
 }
 
 /** A rollback keeps the backup, which is an ordinary backup of the old zone. */

@@ -1,4 +1,6 @@
 /** Hands the fields that kubectl or Helm has applied to another field manager, as `kubectl apply --server-side` does. */
+import { isRecord } from '../../../domain/applications/references.ts';
+
 interface FieldSet {
   readonly [field: string]: FieldSet;
 }
@@ -36,6 +38,38 @@ export function withFieldsTakenOver(
     ...entries.filter((one) => one !== own && !taken.includes(one)),
     { ...first, manager, operation: 'Apply', fieldsV1 },
   ];
+}
+
+/** The name of the installer that has fields in an object, if any. */
+export function installerOf(entries: readonly ManagedFields[]): 'kubectl' | 'Helm' | undefined {
+  const installer = entries.find((one) => !one.subresource && isInstaller(one));
+  return installer && (installer.manager === 'helm' ? 'Helm' : 'kubectl');
+}
+
+/** Removes from an object what only installers and `manager` have set. A list in which they have a part goes as a whole. */
+export function withoutInstalledFields(
+  object: object,
+  entries: readonly ManagedFields[],
+  manager: string,
+): object {
+  const installed = entries.filter(
+    (one) => !one.subresource && (isInstaller(one) || one.manager === manager),
+  );
+  const fieldsOf = (some: readonly ManagedFields[]): FieldSet =>
+    some.map((one) => one.fieldsV1 ?? {}).reduce(union, {});
+  return without(object, fieldsOf(installed), fieldsOf(entries.filter((one) => !installed.includes(one))));
+}
+
+function without(object: object, owned: FieldSet, ofOthers: FieldSet | undefined): object {
+  const entries = Object.entries(object).flatMap(([key, value]: [string, unknown]) => {
+    const [within, shared] = [owned[`f:${key}`], ofOthers?.[`f:${key}`]];
+    if (within === undefined) return [[key, value]];
+    if (!isRecord(value) || !Object.keys(within).some((field) => field.startsWith('f:')))
+      return shared ? [[key, value]] : [];
+    const rest = without(value, within, shared);
+    return Object.keys(rest).length === 0 ? [] : [[key, rest]];
+  });
+  return Object.fromEntries(entries) as object;
 }
 
 /** An empty set stands for the field itself, which is written as "." beside the fields within it. */

@@ -49,7 +49,7 @@ export function createKubernetesObjectClient(
   const strict = `fieldManager=${manager}&fieldValidation=Strict`;
   const groups = new Map<string, Promise<ApiResourceList>>();
   const send = async (
-    method: 'GET' | 'PATCH' | 'POST' | 'DELETE',
+    method: 'GET' | 'PATCH' | 'POST' | 'PUT' | 'DELETE',
     path: string,
     body?: object,
     contentType = 'application/json',
@@ -100,15 +100,16 @@ export function createKubernetesObjectClient(
       throw error;
     }
   };
-  const apply = async (path: string, object: KubernetesObject): Promise<void> => {
+  /** @returns the resulting object */
+  const apply = async (path: string, object: KubernetesObject): Promise<unknown> => {
     try {
-      await send('PATCH', `${path}?fieldManager=${manager}&force=true`, object, APPLY_PATCH);
+      return await send('PATCH', `${path}?fieldManager=${manager}&force=true`, object, APPLY_PATCH);
     } catch (error) {
       if (!isUntyped(error)) throw error;
       // Fall back to create or merge patch. Like plain `kubectl apply`, they accept some objects that server-side apply
       // rejects (such as one that sets a variable twice), and return a non-retryable error for the really invalid ones.
-      if (!(await create(path, object)))
-        await send('PATCH', `${path}?${strict}`, object, 'application/merge-patch+json');
+      if (await create(path, object)) return object;
+      return send('PATCH', `${path}?${strict}`, object, 'application/merge-patch+json');
     }
   };
   const writing =
@@ -130,6 +131,22 @@ export function createKubernetesObjectClient(
     };
   return {
     read: async (ref: ObjectRef): Promise<unknown> => send('GET', await pathOf(ref)),
+
+    /** Lists the objects of a kind in one namespace, or in all. */
+    list: async (type: Omit<ObjectRef, 'name'>, labelSelector = ''): Promise<unknown[]> => {
+      const path = (await pathOf({ ...type, name: '' })).slice(0, -1);
+      const collection = type.namespace === undefined ? path.replace('/namespaces/default/', '/') : path;
+      const query = `labelSelector=${encodeURIComponent(labelSelector)}`;
+      return ((await send('GET', `${collection}?${query}`)) as { items: unknown[] }).items;
+    },
+
+    /** Like `apply`, but returns the resulting object. */
+    applyAndRead: async (object: KubernetesObject, namespace: string): Promise<unknown> =>
+      apply(await pathOf(objectRefOf(object, namespace)), object),
+
+    /** Replaces an existing object as a whole, and returns the result. */
+    replace: async (object: KubernetesObject, namespace: string): Promise<unknown> =>
+      send('PUT', `${await pathOf(objectRefOf(object, namespace))}?${strict}`, object),
 
     /** Creates an object or updates the fields that it specifies. @returns a reference to the object */
     apply: writing(apply),

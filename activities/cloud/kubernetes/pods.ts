@@ -23,7 +23,7 @@ import type {
   LabelSelector,
 } from '../../../domain/zone/kubernetes/disruption-budgets.ts';
 import type { PodView } from '../../../domain/zone/kubernetes/pods.ts';
-import { undefinedIf404 } from './errors.ts';
+import { undefinedIf404, httpStatusOfKubernetesError } from './errors.ts';
 import type { connectKubernetes } from './client.ts';
 import {
   isInServiceNamespace,
@@ -116,7 +116,8 @@ export function summarizePod({ metadata, spec, status }: V1Pod): PodView {
     finalizers: metadata?.finalizers ?? [],
     emptied: spec?.volumes?.some(({ emptyDir }) => emptyDir !== undefined) === true,
     createdAt: metadata?.creationTimestamp?.toISOString() ?? '',
-    ...(service === undefined ? {} : { service }),
+    // A drain treats the pods of a Deployment like any others.
+    ...(service !== undefined && (controller === 'ReplicaSet' ? { deploymentOf: service } : { service })),
     withdrawn: annotations[DEREGISTERED_ANNOTATION] !== undefined,
   };
 }
@@ -164,7 +165,12 @@ interface PodWithStatus {
 /** Explains why a pod is not running. Includes its events, the only place that has an image registry's error. */
 export async function whyPodIsDown(core: CoreV1Api, pod: PodWithStatus): Promise<string> {
   const [{ items }, status] = await Promise.all([
-    core.listNamespacedEvent({ namespace: pod.namespace, fieldSelector: `involvedObject.uid=${pod.uid}` }),
+    core
+      .listNamespacedEvent({ namespace: pod.namespace, fieldSelector: `involvedObject.uid=${pod.uid}` })
+      // Outside a release, the border of a hardened zone may not read the events of an application's namespace.
+      .catch((error: unknown) =>
+        httpStatusOfKubernetesError(error) === 403 ? { items: [] } : Promise.reject(error),
+      ),
     statusWithLastOutput(core, pod),
   ]);
   return whyPodIsNotReady(

@@ -95,7 +95,14 @@ async function serviceLogs(
   const { streamInstanceLogs } = await import('../../access/instance-logs.ts');
   const { instance, gone } = options;
   // `--gone` reads the log store without checking that the service exists, because it might have been removed.
-  if (gone) return showStoredLogs(output, await findZone(name), { service, instance }, options);
+  if (gone) {
+    const manifest = await findZone(name);
+    const from =
+      manifest.state === 'active'
+        ? (await readZoneState(loadContext(), name)).recorded[service]?.spec.from
+        : undefined;
+    return showStoredLogs(output, manifest, { service, instance, deployment: from }, options);
+  }
   const { zone, recorded } = await readZoneState(loadContext(), name);
   const { spec } = requireService(recorded, service, zone);
   if (!spec.from && spec.containers.length === 0)

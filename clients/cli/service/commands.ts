@@ -41,9 +41,16 @@ const withApplyOptions = (command: CliCommand): CliCommand =>
     ),
   )
     .option(...NAMESPACE_OPTION)
+    .option(
+      '--application <name>',
+      'name of the application that the manifests describe (default: the one that has their Deployments)',
+    )
     .option('--zone <zone>', 'zone name (default: the only active zone)')
     .option('--only <service...>', 'change only these services')
-    .option('--prune', 'also remove services that are not in the file');
+    .option(
+      '--prune',
+      'also remove services that are not in the file; with manifests, only those of their application',
+    );
 
 const requireImageOrFile: InputAdapter = ({ service, image, file }) => {
   if ((image ?? file) !== undefined) return {};
@@ -74,7 +81,9 @@ export function addServiceCommands(program: CliCommand): void {
   setStartOperationAction(
     'ApplyServices',
     withApplyOptions(service.command('apply'))
-      .description("create or update a zone's services from a file, one service at a time")
+      .description(
+        "create or update a zone's services from a services file, or release an application from its manifests",
+      )
       .example('service apply services.yml --zone zone03')
       .example(
         'service apply services.yml --zone zone03 --prune',

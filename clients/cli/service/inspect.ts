@@ -67,12 +67,14 @@ async function routes(output: Output, zone?: string): Promise<ExitCode | void> {
   return printRoutes(output, zone);
 }
 
-async function history(output: Output, zone: string, service: string): Promise<void> {
+async function history(output: Output, zone: string, name: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readZoneState } = await import('../../../planning/zones/zone-state.ts');
   const { readRevisions } = await import('../../../planning/services/revisions.ts');
   const context = loadContext();
   const state = await readZoneState(context, zone);
+  const { servicesNamed } = await import('../../../domain/services/plan/zone-state.ts');
+  const [service] = servicesNamed(state, name);
   const revisions = await readRevisions(context, state, service);
   const lines = revisions.map(({ revision, at, version, actor, reason, spec }, index) => {
     const changes = displayedSpecDifferences(revisions[index - 1]?.spec, spec).map((line) => `    ${line}`);
@@ -100,7 +102,9 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
   );
   const rows = services.map((one) => [
     one.zone,
-    one.service,
+    one.application === undefined || one.application === one.service
+      ? one.service
+      : `${one.service} (${one.application})`,
     one.instances,
     one.version,
     one.images.join(', ') || 'none (systemd unit)',
@@ -119,6 +123,7 @@ const imagesOf = (spec: RecordedService['spec']): string[] =>
 const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService) => ({
   zone,
   service,
+  application: recorded.spec.from?.application,
   instances: recorded.generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
   version: committedVersionOf(recorded).version,
   images: imagesOf(committedVersionOf(recorded).spec),

@@ -1,5 +1,6 @@
 /** Decides whether instances stayed healthy between two looks at them, and whose fault it is if not. */
 import type { InstanceState } from '../state/instances.ts';
+import { isDeploymentNumber } from '../../discovery/deployment-pods.ts';
 
 /** Adds the command that shows an instance's logs to the first line of a message, which is the one that questions quote. */
 export function instanceFailureText(
@@ -30,10 +31,17 @@ export function compareInstances(
     const last = earlier.get(placeOf(one));
     return last !== undefined && (one.restarts > last.restarts || (last.healthy && !one.healthy));
   });
+  // An autoscaler adds and removes the pods of a Deployment, so those disturb only if none serves.
+  const isNumbered = ({ instance }: InstanceState): boolean => !isDeploymentNumber(instance);
+  const [numbered, serves] = [
+    now.filter(isNumbered),
+    ({ routed, healthy }: InstanceState): boolean => routed && healthy,
+  ];
   return {
     ...(failed && { failed: { ...failed, because: failed.because ?? 'it restarted' } }),
     isDisturbed:
-      now.length !== before.length ||
-      now.some((one) => !one.routed || !one.healthy || !earlier.get(placeOf(one))?.healthy),
+      numbered.length !== before.filter(isNumbered).length ||
+      numbered.some((one) => !serves(one) || !earlier.get(placeOf(one))?.healthy) ||
+      (now.length > 0 && !now.some(serves)),
   };
 }

@@ -7,6 +7,10 @@ import { MANAGED_BY_LABEL, SERVICES_NAMESPACE } from './objects.ts';
 
 export const NAMESPACE_LABEL = 'zonewright.dev/namespace';
 
+/** On the marker of a service that is a Deployment: the name of that Deployment, and its committed version. */
+export const DEPLOYMENT_ANNOTATION = 'zonewright.dev/deployment';
+export const VERSION_ANNOTATION = 'zonewright.dev/version';
+
 export const namespaceMarkerRef = (
   service: string,
 ): { readonly name: string; readonly namespace: string } => ({
@@ -29,7 +33,7 @@ export const namespaceMarker = (service: string, namespace: string, uid: string)
 interface Labelled {
   readonly metadata?: {
     readonly name?: string;
-    readonly namespace?: string;
+    readonly namespace?: string | undefined;
     readonly labels?: Readonly<Record<string, string>>;
   };
 }

@@ -291,6 +291,8 @@ function templateNotes({ from, public_endpoints: endpoints }: ServiceSpec): stri
   const isProbed = containers.some((one) => one['readinessProbe'] ?? one['startupProbe']);
   return [
     ...(getsTraffic && !isProbed ? ['without a readiness probe, a pod gets requests before it listens'] : []),
-    ...(hostname === undefined ? [] : ['"hostname" has no effect: the host name of a pod is its own name']),
+    ...(hostname === undefined || from.application
+      ? []
+      : ['"hostname" has no effect: the host name of a pod is its own name']),
   ];
 }

@@ -27,7 +27,9 @@ import {
   objectChangeLines,
   withNominalCounts,
   type FormerObjects,
-} from './manifests.ts';
+} from '../../compat/stateful-set-manifests.ts';
+import { isReleased, planReleases, type ReleasePlan, type ReleasesRequest } from '../../applications/plan.ts';
+import { applicationOf } from '../spec/deployment.ts';
 
 export interface ServiceRemoval extends FormerObjects {
   readonly service: string;
@@ -39,6 +41,10 @@ export interface ApplyPlan {
   readonly zone: string;
   readonly rolls: readonly RollPlan[];
   readonly adjustments: readonly InPlaceServiceChange[];
+  /** The services that are Deployments, by application. Absent if there are none. */
+  readonly releases?: readonly ReleasePlan[];
+  /** The Deployments that are not in the file, and stay because `prune` is not set. Absent if there are none. */
+  readonly left?: readonly string[];
   readonly unchanged: readonly string[];
   /** The placements of unchanged services, if they are known. */
   readonly placements: Readonly<Record<string, Placement>>;
@@ -60,6 +66,9 @@ export interface ApplyOutline {
   readonly gone: readonly string[];
   /** The changed services that come, or came, from Kubernetes manifests, if any. */
   readonly fromManifests?: readonly string[];
+  /** The application of each release, if there are any. */
+  readonly releases?: readonly string[];
+  readonly left?: readonly string[];
   readonly hash: string;
 }
 
@@ -68,6 +77,8 @@ export const summarizeApplyPlan = ({
   adjustments,
   unchanged,
   gone,
+  releases,
+  left,
   hash,
 }: ApplyPlan): ApplyOutline => {
   const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
@@ -78,6 +89,8 @@ export const summarizeApplyPlan = ({
     unchanged,
     gone: names(gone),
     hash,
+    ...(left && { left }),
+    ...(releases && { releases: releases.map(({ request }) => request.application) }),
     ...(fromManifests.length > 0 && { fromManifests }),
   };
 };
@@ -97,6 +110,7 @@ export interface ApplyRequest extends FormerlyIgnoredChoice {
   readonly prune: boolean;
   /** The services to plan. Default: all. */
   readonly only?: readonly string[] | undefined;
+  readonly inheritedCounts?: ReleasesRequest['inheritedCounts'];
 }
 
 /**
@@ -112,25 +126,38 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   const adjustments: InPlaceServiceChange[] = [];
   const unchanged: string[] = [];
   const named = Object.entries(services).filter(([service]) => isSelected(service));
-  for (const [service, spec] of inStartOrder(named)) {
+  const numbered = named.filter(([service, spec]) => !isReleased(spec, zoneState.recorded[service]));
+  for (const [service, spec] of inStartOrder(numbered)) {
     const wanted = buildChangeRequest(zoneState, { service, spec, options }, running[service]);
     const change = planServiceChange({ ...wanted, asEarlierRelease });
     if (change === undefined) unchanged.push(service);
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
   }
-  assertClaimsFree(request, [...rolls, ...adjustments]);
-  const gone = Object.entries(running)
-    .filter(
-      ([service, { generations }]) =>
-        isSelected(service) && generations.length > 0 && !named.some(([name]) => name === service),
-    )
+  const missing = Object.entries(running).filter(
+    ([service, { generations }]) =>
+      isSelected(service) && generations.length > 0 && !Object.hasOwn(services, service),
+  );
+  const isDeployment = (service: string): boolean =>
+    applicationOf(zoneState.recorded[service]?.spec) !== undefined;
+  const left = leftDeployments(request);
+  const releases = planReleases({
+    ...request,
+    services: Object.fromEntries(named),
+    removed: prune ? left : [],
+    isApply: true,
+  });
+  assertClaimsFree(request, [...rolls, ...adjustments, ...releases.flatMap((one) => one.services)]);
+  const gone = missing
+    .filter(([service]) => !isDeployment(service))
     .map(([service, { generations }]) => removalOf(service, generations, zoneState))
     .toSorted((a, b) => (a.service < b.service ? -1 : 1));
   const plan = {
     zone: zoneState.zone,
     rolls,
     adjustments,
+    ...(releases.length > 0 && { releases }),
+    ...(!prune && left.length > 0 && { left }),
     unchanged,
     gone,
     prune,
@@ -146,6 +173,18 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
+/** The Deployments that `prune` removes. An application that was applied by itself is not part of a services file. */
+const leftDeployments = ({
+  ground,
+  services,
+  only,
+}: Pick<ApplyRequest, 'ground' | 'services' | 'only'>): string[] =>
+  Object.entries(ground.recorded)
+    .filter(([service, { spec }]) => applicationOf(spec) !== undefined && !Object.hasOwn(services, service))
+    .filter(([service, { spec }]) => only?.includes(service) ?? spec.from?.isInServicesFile)
+    .map(([service]) => service)
+    .toSorted();
+
 const removalOf = (
   service: string,
   generations: readonly Generation[],
@@ -156,8 +195,10 @@ const removalOf = (
   ...formerObjectsOf(recorded[service]?.spec),
 });
 
-function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly ServiceChange[]): void {
-  const claimsOf = (some: readonly ServiceChange[]) =>
+type Claiming = Pick<ServiceChange, 'service' | 'definition'>;
+
+function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly Claiming[]): void {
+  const claimsOf = (some: readonly Claiming[]) =>
     Object.fromEntries(some.map(({ service, definition }) => [service, definition]));
   const planned = claimsOf(changes);
   assertNamesAndPortsFree(ground.zone, planned, routingClaimsByService({ ...ground.recorded, ...running }));
@@ -202,8 +243,18 @@ const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): App
     }),
   );
 
+/** What a client adds to a plan that releases applications. */
+export interface ReleasesText {
+  readonly lines: readonly string[];
+  readonly hash: string;
+}
+
 /** Formats a plan for approval. */
-export function formatServicesApplyPlan(plan: ApplyPlan, zoneState: ZoneState): string {
+export function formatServicesApplyPlan(
+  plan: ApplyPlan,
+  zoneState: ZoneState,
+  releases: ReleasesText = { lines: [], hash: plan.hash },
+): string {
   const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
   const whereIs = (service: string) =>
     `${service}${placements[service] ? ` (on ${placementNodesText(placements[service])})` : ''}`;
@@ -211,6 +262,7 @@ export function formatServicesApplyPlan(plan: ApplyPlan, zoneState: ZoneState): 
     ...[...rolls, ...adjustments].map((one) =>
       serviceChangeText(one, committedSpecOf(zoneState, one.service)),
     ),
+    ...releases.lines,
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
     ...gone.flatMap(({ service, generations, former }) =>
       prune
@@ -220,11 +272,12 @@ export function formatServicesApplyPlan(plan: ApplyPlan, zoneState: ZoneState): 
           ]
         : `${service}: is running but is not in the file; --prune stops it`,
     ),
+    ...(plan.left ?? []).map((service) => `${service}: is running but is not in the file; --prune stops it`),
     ...Object.values(notes)
       .flat()
       .map((line) => `note: ${rewordForDisplay(line)}`),
   ];
-  return [...lines, `plan ${plan.hash.slice(0, 12)}`].join('\n');
+  return [...lines, `plan ${releases.hash.slice(0, 12)}`].join('\n');
 }
 
 export const hasChangesToApply = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>

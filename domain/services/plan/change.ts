@@ -57,7 +57,9 @@ import {
   objectChangeLines,
   withNominalCounts,
   type FormerObjects,
-} from './manifests.ts';
+} from '../../compat/stateful-set-manifests.ts';
+import { isDeploymentNumber } from '../../discovery/deployment-pods.ts';
+import type { ServicesSpec } from '../spec/spec.ts';
 
 /** The desired state of one service. */
 export interface DesiredService {
@@ -65,6 +67,8 @@ export interface DesiredService {
   readonly spec: ServiceSpec;
   readonly options: RollOptions;
   readonly restart?: boolean;
+  /** For the rollback of a Deployment: the other services of its application that go back with it. */
+  readonly together?: ServicesSpec | undefined;
   /** For a queued change: its spec if the roll before it commits the spec whose `specHash` is `base`. */
   readonly ifCommitted?: { readonly base: string; readonly spec: ServiceSpec } | undefined;
 }
@@ -83,10 +87,20 @@ export const specOfQueuedChange = (
 /** The hash that is approved for a queued roll, whose plan cannot be computed until the roll before it ends. */
 export const queuedChangeHash = (
   zone: string,
-  { service, spec, options, restart = false, ifCommitted }: DesiredService,
+  { service, spec, options, restart = false, ifCommitted, together }: DesiredService,
 ): string =>
   sha256Hex(
-    canonicalJson({ queued: { zone, service, spec, options, restart, ...(ifCommitted && { ifCommitted }) } }),
+    canonicalJson({
+      queued: {
+        zone,
+        service,
+        spec,
+        options,
+        restart,
+        ...(ifCommitted && { ifCommitted }),
+        ...(together && { together }),
+      },
+    }),
   );
 
 export interface ChangeRequest extends RollRequest {
@@ -115,7 +129,10 @@ export const buildChangeRequest = (
   hostVolumes: zoneState.hostVolumes,
   hasServicesAuthority: zoneState.hasServicesAuthority,
   isMonitored: zoneState.isMonitored,
-  running: withNominalCounts(running?.generations ?? [], zoneState.recorded[desired.service]?.spec),
+  running: withNominalCounts(
+    running?.generations.filter(({ first }) => !isDeploymentNumber(first)) ?? [],
+    zoneState.recorded[desired.service]?.spec,
+  ),
   definedAs: running?.definition,
   known: running?.known,
   specified: zoneState.recorded[desired.service]?.spec,

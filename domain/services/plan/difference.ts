@@ -17,12 +17,16 @@ type Fields = Readonly<Record<string, unknown>>;
 export const specDifferences = (before: ServiceSpec, after: ServiceSpec): SpecDifference[] =>
   between('', compared(before), compared(after));
 
+export const valueDifferences = (before: object, after: object): SpecDifference[] =>
+  between('', before, after);
+
 /** Reduces each object of a service's manifests to its digest. */
 function compared({ from, ...spec }: ServiceSpec): Fields {
   const objects = from?.objects.filter(({ role }) => role !== 'copy') ?? [];
   return {
     ...spec,
     ...(from && { template: from.template }),
+    ...(from?.application && { manifests: from.bundle.slice(0, 12) }),
     ...Object.fromEntries(objects.map(({ kind, name, digest }) => [`${kind} ${name}`, digest])),
   };
 }
@@ -59,10 +63,12 @@ export const specDifferenceLines = (before: ServiceSpec | undefined, after: Serv
 
 /** The differences as they are shown to users. Of a long value, they show the part that differs. */
 export const displayedSpecDifferences = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
-  (before === undefined ? [] : specDifferences(before, after)).map(({ path, ...values }) => {
-    const texts = differingParts(fullText(values.before), fullText(values.after));
-    return rewordForDisplay(`${printable(path)}: ${texts.join(' → ')}`);
-  });
+  (before === undefined ? [] : specDifferences(before, after)).map((one) =>
+    rewordForDisplay(differenceText(one)),
+  );
+
+export const differenceText = ({ path, before, after }: SpecDifference): string =>
+  `${printable(path)}: ${differingParts(fullText(before), fullText(after)).join(' → ')}`;
 
 /** Characters that are shown on each side of a difference. */
 const CONTEXT_LENGTH = 30;

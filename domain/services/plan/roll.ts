@@ -35,7 +35,12 @@ import {
 import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../spec/strategy.ts';
 import { assertZoneAllows, type ZoneRules } from './zone-rules.ts';
 import { autoscalerOf } from '../spec/deployment.ts';
-import { formerObjectsOf, objectChangeLines, type FormerObjects } from './manifests.ts';
+import {
+  formerObjectsOf,
+  objectChangeLines,
+  type FormerObjects,
+} from '../../compat/stateful-set-manifests.ts';
+import type { DeploymentName } from '../../applications/release.ts';
 
 /** The options given when a roll is started. They override the service's `strategy`. */
 export const rollOptionsSchema = z.strictObject({
@@ -88,6 +93,8 @@ export interface RollPlan extends RolloutSettings, FormerObjects {
   /** The generations to stop; empty for a new service. */
   readonly old: readonly Generation[];
   readonly next: Generation;
+  /** Set if the service has been a Deployment, which is deleted at the commit. */
+  readonly replaces?: DeploymentName & { readonly application: string };
   readonly placement: Placement;
   readonly placedAt?: Placement;
   /** The StatefulSet of the new generation, as it is sent to Kubernetes. */
@@ -147,6 +154,7 @@ export function planRoll(request: RollRequest): RollPlan {
     service,
     spec,
     ...formerObjectsOf(request.specified),
+    ...replacedDeployment(request),
     shape,
     old,
     next,
@@ -167,6 +175,11 @@ export function planRoll(request: RollRequest): RollPlan {
     options,
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
+}
+
+function replacedDeployment({ service, specified }: RollRequest): Pick<RollPlan, 'replaces'> {
+  const { application, name = '', namespace = '' } = specified?.from ?? {};
+  return application === undefined ? {} : { replaces: { application, service, name, namespace } };
 }
 
 /** A roll with limited surge stops a rejected version before the committed one, which has the traffic. */
@@ -213,10 +226,8 @@ export function assertServiceCanRun(request: RollRequest): void {
   assertEnoughWorkers(service, spec, workers, desiredInstanceCount(spec, workers));
 }
 
-/** Formats a roll's plan for approval. */
-export function formatRollPlan(plan: RollPlan): string {
-  const { service, spec, shape, old, next, placement, placedAt } = plan;
-  const { budget, definition, drainSeconds, soakSeconds } = plan;
+/** Says how clients reach a service. */
+export function routingText(service: string, definition: ServiceDefinition): string {
   const names = [service, ...definition.publicNames].join(', ');
   const reached =
     definition.scheme !== 'tcp'
@@ -224,6 +235,13 @@ export function formatRollPlan(plan: RollPlan): string {
       : definition.hostPort === undefined
         ? 'not published'
         : `TCP port ${definition.hostPort}`;
+  return `${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`;
+}
+
+/** Formats a roll's plan for approval. */
+export function formatRollPlan(plan: RollPlan): string {
+  const { service, spec, shape, old, next, placement, placedAt } = plan;
+  const { budget, definition, drainSeconds, soakSeconds } = plan;
   const from = old.map((one) => `${formatServiceInstanceRange(service, one)} (${one.version})`).join(', ');
   return [
     `${service}: ${old.length === 0 ? 'start' : `replace ${from} by`} ${formatServiceInstanceRange(service, next)} (${next.version})`,
@@ -233,7 +251,7 @@ export function formatRollPlan(plan: RollPlan): string {
           .map(({ image }) => image)
           .join(', ')}`,
     `  nodes      ${placementNodesText(placement)}${formatPlacementChangeNote(placement, placedAt)}`,
-    `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`,
+    `  routing    ${routingText(service, definition)}`,
     ...(shape.static
       ? ['  static     routers keep instances that fail their health check, on machines of 0.3.0 or later']
       : []),
@@ -245,6 +263,9 @@ export function formatRollPlan(plan: RollPlan): string {
       ? ['  rollback   no canary, metric gate or error check; --with-checks runs them']
       : []),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
+    ...(plan.replaces
+      ? [`  delete     Deployment ${plan.replaces.name}; the other objects of its application stay`]
+      : []),
     ...objectChangeLines(spec.from, plan.former).map((line) => `  ${line}`),
     ...(spec.from
       ? []

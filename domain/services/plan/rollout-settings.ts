@@ -133,7 +133,7 @@ function assertUsableGateAddress(service: string, gate: MetricGate | undefined):
   throw new InvalidInput(`service "${service}"`, [{ path, value: gate?.prometheus, expected }]);
 }
 
-const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSettings['canary'] =>
+export const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSettings['canary'] =>
   canary && {
     count: resolveInstanceCount(canary.instances, count),
     ...(canary.pause_seconds === undefined ? {} : { pauseSeconds: canary.pause_seconds }),

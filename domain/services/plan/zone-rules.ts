@@ -36,18 +36,17 @@ const NO_PRIVILEGES =
 
 const manifestIssues = ({ name, template, objects }: ServiceDeployment, rules: ZoneRules): InputIssue[] =>
   [{ kind: 'Deployment', name, pods: podNeedsOf(template.spec) }, ...objects].flatMap(
-    ({ kind, name, pods }) => {
-      if (pods === undefined) return [];
-      const where = `${kind} ${name}`;
-      return [
-        ...pods.images.flatMap((image) => imageIssues(`${where}: image`, image, rules)),
-        ...pods.hostPaths.flatMap(({ path, readOnly }) =>
-          mountIssues(`${where}: hostPath`, path, readOnly ? '' : ' for a writable mount', rules),
-        ),
-        ...pods.privileges.map((value) => ({ path: where, value, expected: NO_PRIVILEGES })),
-      ];
-    },
+    ({ kind, name, pods }) => (pods === undefined ? [] : podIssues(`${kind} ${name}`, pods, rules)),
   );
+
+/** @param where the workload that has these pods */
+export const podIssues = (where: string, pods: PodNeeds, rules: ZoneRules): InputIssue[] => [
+  ...pods.images.flatMap((image) => imageIssues(`${where}: image`, image, rules)),
+  ...pods.hostPaths.flatMap(({ path, readOnly }) =>
+    mountIssues(`${where}: hostPath`, path, readOnly ? '' : ' for a writable mount', rules),
+  ),
+  ...pods.privileges.map((value) => ({ path: where, value, expected: NO_PRIVILEGES })),
+];
 
 /** Those of the baseline Pod Security Standard, and those that affect only the pod's own network and memory. */
 const POD_CAPABILITIES =

@@ -73,6 +73,17 @@ export const committedSpecOf = (
   service: string,
 ): ServiceSpec | undefined => recorded[service] && committedVersionOf(recorded[service]).spec;
 
+/** The services that a name stands for: itself, or those of an application whose name no service has. */
+export function servicesNamed(
+  { recorded }: Pick<ZoneState, 'recorded'>,
+  name: string,
+): readonly [string, ...string[]] {
+  const [first, ...others] = Object.keys(recorded)
+    .filter((service) => recorded[service]?.spec.from?.application === name)
+    .toSorted();
+  return first === undefined || Object.hasOwn(recorded, name) ? [name] : [first, ...others];
+}
+
 /** Returns the worker node that a manifest entry admits to the cluster, or an empty list for any other entry. */
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   if (kind !== 'node-admission' || ref === undefined) return [];

@@ -60,10 +60,29 @@ export const containersOf = ({ containers, initContainers = [] }: PodSpec): PodS
 export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   name: z.string(),
   template: podTemplateSchema.loose(),
-  /** The services whose Kubernetes Services its configuration names. They are applied first. */
+  /** Only without `application`: the services that are applied first. */
   after: z.array(z.string()),
+  /** Set if the service runs as a Deployment. Otherwise it runs as StatefulSets, as in 0.4.0. */
+  application: z.string().optional(),
+  /** Absent if the manifest has none. */
+  replicas: z.int().min(0).optional(),
+  /** Set if a services file names the manifests. The application is then pruned with that file. */
+  isInServicesFile: z.literal(true).optional(),
+  /** Set if a later bundle has the application's other objects. */
+  isSuperseded: z.literal(true).optional(),
+  /** Set if the bundle is one of 0.4.0, which has no Deployment. */
+  isTemplateOnly: z.literal(true).optional(),
+  /** Set if the application holds AWS credentials or a role, which a drill takes away. */
+  usesAws: z.literal(true).optional(),
+  /** Set in a drill, which runs the objects of the backup instead of applying the bundle. */
+  isRestored: z.literal(true).optional(),
 });
 export type ServiceDeployment = z.output<typeof serviceDeploymentSchema>;
+
+/** The application of a service that runs as a Deployment. */
+export const applicationOf = (
+  spec: { readonly from?: ServiceDeployment | undefined } | undefined,
+): string | undefined => spec?.from?.application;
 
 export const autoscalerOf = (from: ServiceObjects | undefined): ListedObject | undefined =>
   from?.objects.find(({ role }) => role === 'autoscaler');

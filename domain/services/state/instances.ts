@@ -1,12 +1,16 @@
+import { blockOf, isDeploymentNumber } from '../../discovery/deployment-pods.ts';
+
 /** Instances with successive numbers. */
 interface Instances {
   readonly first: number;
   readonly count: number;
 }
 
-/** Formats a range of a service's instances, such as `web@3…7` or `web@3`. */
+/** Formats a range of a service's instances, such as `web@3…7` or `web@3`. A Deployment's pods are only counted. */
 export function formatServiceInstanceRange(service: string, { first, count }: Instances): string {
   if (count === 0) return `no instance of ${service}`;
+  if (isDeploymentNumber(first) && blockOf(first) === first)
+    return `${count} pod${count > 1 ? 's' : ''} of ${service}`;
   return `${service}@${first}${count > 1 ? `…${first + count - 1}` : ''}`;
 }
 

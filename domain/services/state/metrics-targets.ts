@@ -1,6 +1,7 @@
 /** Turns the `monitoring_endpoints` of a zone's services into Prometheus targets, in `http_sd` and `file_sd` format. */
 import { instanceNumbers } from './instances.ts';
 import type { ServiceSpec } from '../spec/service.ts';
+import { isDeploymentNumber } from '../../discovery/deployment-pods.ts';
 
 /** A group of Prometheus scrape targets, in the format of https://prometheus.io/docs/prometheus/latest/http_sd/ */
 export interface PrometheusTargetGroup {
@@ -41,8 +42,10 @@ export const scrapeTargets = (
 ): PrometheusTargetGroup[] =>
   Object.entries(recorded).flatMap(([service, { spec, generations }]) =>
     spec.monitoring_endpoints.map(({ job_name: job = service, type, port, scheme }) => {
-      const numbers =
-        type === 'dynamic' ? Object.keys(routed[service]?.hosts ?? {}) : generations.flatMap(instanceNumbers);
+      const serving = Object.keys(routed[service]?.hosts ?? {}).map(Number);
+      // The pods of a Deployment have no numbers in advance.
+      const expected = generations.filter(({ first }) => !isDeploymentNumber(first)).flatMap(instanceNumbers);
+      const numbers = type === 'dynamic' ? serving : [...expected, ...serving.filter(isDeploymentNumber)];
       return {
         targets: numbers.map((number) => `${number}.${service}.zone.local:${port}`),
         labels: { job, __scheme__: scheme, service, zone },

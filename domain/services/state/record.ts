@@ -78,7 +78,8 @@ export function correctedRecord(
   const generations = generationsOf(found.generations);
   if (isEqualJson(generations, recorded.generations) && isEqualJson(definition, recorded.definition))
     return recorded;
-  if (generations.length === 0) return null;
+  // Applying an application again brings back whatever was deleted.
+  if (generations.length === 0) return recorded.spec.from?.application ? recorded : null;
   return { ...recorded, definition: definition ?? recorded.definition, generations };
 }
 

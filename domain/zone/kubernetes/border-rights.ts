@@ -110,6 +110,17 @@ export const BORDER_ADMIN_BINDING = 'zonewright:operators';
  */
 export const ADMIN_ACTIVITIES: readonly string[] = [
   'apis.removed',
+  'application-release.create',
+  'application-release.delete',
+  'application.goBack',
+  'application.handOver',
+  'application.hooks',
+  'application.plan',
+  'application.ready',
+  'application.settle',
+  'application.shift',
+  'application.start',
+  'application.watch',
   'cluster.bootstrap',
   'cluster.released',
   'manifests.check',

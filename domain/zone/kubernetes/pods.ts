@@ -20,6 +20,8 @@ export interface PodView {
   readonly createdAt: string;
   /** The service that the pod is an instance of. */
   readonly service?: string;
+  /** In place of `service`, if the pod belongs to the Deployment of a service. */
+  readonly deploymentOf?: string;
   /** True if the pod has been marked for deregistration from the routers. */
   readonly withdrawn: boolean;
 }

@@ -10,6 +10,9 @@ const objectStateSchema = z.object({
       replicas: z.int().default(1),
       paused: z.boolean().default(false),
       suspend: z.boolean().default(false),
+      updateStrategy: z
+        .object({ type: z.string().optional(), rollingUpdate: z.object({ partition: count }).optional() })
+        .optional(),
     })
     .prefault({}),
   status: z
@@ -17,6 +20,7 @@ const objectStateSchema = z.object({
       phase: z.string().default('Pending'),
       message: z.string().default(''),
       observedGeneration: count,
+      replicas: count,
       updatedReplicas: count,
       availableReplicas: count,
       desiredNumberScheduled: count,
@@ -32,6 +36,18 @@ type ObjectState = z.output<typeof objectStateSchema>;
 
 const replicas = ({ spec, status }: ObjectState) =>
   availabilityProblem(Math.min(status.updatedReplicas, status.availableReplicas), spec.replicas);
+/** As in `kubectl rollout status`, the available pods may be old ones until all of those are gone. */
+const deploymentProblem = (state: ObjectState): string | undefined => {
+  const old = state.status.replicas - state.status.updatedReplicas;
+  return replicas(state) ?? (old > 0 ? `${old} old pods are still running` : undefined);
+};
+/** With `OnDelete` or a partition, Kubernetes does not update all pods. */
+const statefulSetProblem = (state: ObjectState): string | undefined => {
+  const { type, rollingUpdate } = state.spec.updateStrategy ?? {};
+  return type === 'OnDelete' || rollingUpdate?.partition
+    ? availabilityProblem(state.status.availableReplicas, state.spec.replicas)
+    : replicas(state);
+};
 const availabilityProblem = (available: number, wanted: number) =>
   available >= wanted ? undefined : `${available} of ${wanted} pods are available`;
 const condition =
@@ -48,8 +64,8 @@ const condition =
  * resource can also be called `Job` or `Deployment`.
  */
 const UNREADY: Readonly<Record<string, (state: ObjectState) => string | undefined>> = {
-  'apps/Deployment': (state) => (state.spec.paused ? undefined : replicas(state)),
-  'apps/StatefulSet': replicas,
+  'apps/Deployment': (state) => (state.spec.paused ? undefined : deploymentProblem(state)),
+  'apps/StatefulSet': statefulSetProblem,
   'apps/DaemonSet': ({ status }) =>
     availabilityProblem(
       Math.min(status.updatedNumberScheduled, status.numberAvailable),

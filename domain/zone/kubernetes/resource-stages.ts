@@ -166,3 +166,16 @@ export function planApplyStages(
     stages: list.stages,
   };
 }
+
+/** Splits the hooks of one event into stages. */
+export function planHookStages(
+  hooks: readonly HelmHook<SourcedObject>[],
+): Pick<StagedManifestOrChart, 'objects' | 'origins' | 'stages'> {
+  const list = new StageList();
+  list.hooks(hooks);
+  return {
+    objects: list.found.map(({ object }) => object),
+    origins: list.found.map(({ origin }) => origin),
+    stages: list.stages,
+  };
+}

@@ -78,6 +78,14 @@ const CHANGES: readonly Change[] = [
       ...names('nodes.outdated workloads.healthy workloads.look'),
     ],
   },
+  {
+    release: '0.5.0',
+    added: [
+      ...activityNamesForResourceKinds('application-release'),
+      ...names(`application.goBack application.handOver application.hooks application.plan application.ready
+        application.settle application.shift application.start application.watch`),
+    ],
+  },
 ];
 
 /** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */

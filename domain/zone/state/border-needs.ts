@@ -53,6 +53,16 @@ const APPLYING_MANIFESTS = [
   ...activityNamesForResourceKinds('service-objects'),
   'manifests.check',
   'manifests.settle',
+  ...activityNamesForResourceKinds('application-release'),
+  'application.goBack',
+  'application.handOver',
+  'application.hooks',
+  'application.plan',
+  'application.ready',
+  'application.settle',
+  'application.shift',
+  'application.start',
+  'application.watch',
 ];
 
 /**
@@ -87,7 +97,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     ],
   },
   // An upgrade lists the old zone's volumes, and checks its health before a rollback. Other calls go to the new zone.
-  UpgradeZone: { optional: ['cluster.made', ...CHECKING_HEALTH, 'service.instances'] },
+  UpgradeZone: { optional: ['cluster.made', ...CHECKING_HEALTH, 'service.instances', 'services.look'] },
   PromoteZone: { optional: CHECKING_HEALTH },
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },

@@ -1,4 +1,4 @@
-/** The files of the two services: `web` is declared in a services file, and `api` comes from Kubernetes manifests. */
+/** The files of the two services: `web` is declared in a services file, and `api` is an application with a migration. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FOLDER, kubectlOnBorder, podsOf, record } from './commands.ts';
@@ -105,7 +105,24 @@ function manifestsOf(release) {
     strategy: { rollingUpdate: { maxSurge: '100%', maxUnavailable: 0 } },
     template: { metadata: { labels }, spec: pod },
   };
+  const migration = {
+    apiVersion: 'batch/v1',
+    kind: 'Job',
+    metadata: {
+      name: 'migrate',
+      annotations: { 'helm.sh/hook': 'pre-upgrade', 'helm.sh/hook-delete-policy': 'hook-succeeded' },
+    },
+    spec: {
+      template: {
+        spec: {
+          restartPolicy: 'Never',
+          containers: [{ name: 'migrate', image: IMAGE, args: ['echo', release.version] }],
+        },
+      },
+    },
+  };
   return [
+    migration,
     { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec },
     { apiVersion: 'policy/v1', kind: 'PodDisruptionBudget', metadata, spec: { selector, minAvailable: 1 } },
   ];

@@ -1,0 +1,201 @@
+/** Decides how one Deployment gets from its live state to its manifest. */
+import type { BundledObject } from '../../domain/applications/bundle.ts';
+import {
+  rollingUpdateLimits,
+  whyNoTrial,
+  type Deployment,
+  excludesPodsOf,
+} from '../../domain/applications/deployment.ts';
+import { objectDifferenceLines } from '../../domain/applications/difference.ts';
+import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { valueAt } from '../../domain/applications/references.ts';
+import type {
+  DeploymentChange,
+  DeploymentTarget,
+  ReleaseRequest,
+} from '../../domain/applications/release.ts';
+import { blockOfTemplate } from '../../domain/discovery/deployment-pods.ts';
+import { isEqualJson, sha256Hex } from '../../domain/hash.ts';
+import type { ListedObject } from '../../domain/resources/service-objects.ts';
+import { markedNamespace } from '../../domain/services/kubernetes/namespace-marker.ts';
+import { totalInstances } from '../../domain/services/plan/rollout-settings.ts';
+import { unshareableClaimProblem } from '../../domain/services/spec/deployment.ts';
+import { generationsOf } from '../../domain/services/state/record.ts';
+import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { listStatefulSets } from '../service/stateful-sets.ts';
+import type { ApplicationCluster } from './cluster.ts';
+import {
+  deploymentRef,
+  hasTemplate,
+  isTrial,
+  listReplicaSets,
+  templateHashOf,
+  type ReplicaSet,
+  type WantedDeployment,
+  type WantedDeployments,
+} from './deployments.ts';
+import { markedDeployment, markerOf } from './markers.ts';
+import { notesOnObject } from './notes.ts';
+import { formerInstaller, predictObject } from './objects.ts';
+
+interface Question {
+  readonly target: DeploymentTarget;
+  readonly wanted: WantedDeployments;
+  readonly bundle: readonly BundledObject[];
+  readonly scope: ReleaseRequest['scope'];
+  readonly operation: string;
+}
+
+interface PlannedDeployment {
+  readonly target: DeploymentTarget;
+  readonly change: DeploymentChange;
+  readonly refusal?: string | undefined;
+  readonly notes: readonly string[];
+  /** True if an earlier release has left a trial. */
+  readonly hasTrial: boolean;
+  /** The service's Deployment until now, if that has another name. */
+  readonly replaced?: ListedObject | undefined;
+}
+
+export async function planDeployment(
+  cluster: ApplicationCluster,
+  question: Question,
+): Promise<PlannedDeployment> {
+  const { target, scope, operation } = question;
+  const [marker, statefulSets, sets] = await Promise.all([
+    cluster.read(markerOf(target.service)),
+    listStatefulSets(cluster.clients, target.service),
+    listReplicaSets(cluster, target),
+  ]);
+  const numbered = generationsOf(
+    statefulSets.filter(({ isOurs }) => isOurs).map((one) => ({ ...one, count: one.replicas })),
+  );
+  const [marked = target.name, namespace] = [markedDeployment(marker), markedNamespace(marker)];
+  const replaced =
+    marked === target.name ? undefined : { ...deploymentRef({ ...target, name: marked }), digest: '' };
+  const former = replaced && (await cluster.read<Deployment>(replaced));
+  const elsewhere = totalInstances(numbered) + (former?.spec.replicas ?? 0);
+  const wanted = await question.wanted.of(target, elsewhere);
+  const { live, content } = wanted;
+  const { object, refusal } =
+    scope === 'routing' ? { object: live } : await predictObject(cluster, wanted, live);
+  const template = valueAt(object, 'spec.template');
+  const running = sets.filter(({ spec }) => spec.replicas > 0);
+  const same = sets.find(
+    (one) =>
+      !isTrial(one) &&
+      (running.includes(one) || isEqualJson(template, live?.spec.template)) &&
+      hasTemplate(one, template),
+  );
+  const installer = scope === 'routing' ? undefined : formerInstaller(content, live);
+  const lines = [
+    ...(installer === undefined ? [] : [`taken over from ${installer}`]),
+    ...(live && object ? objectDifferenceLines(live, object) : []),
+  ];
+  const isUnchanged = lines.length + numbered.length === 0 && markedDeployment(marker) === target.name;
+  const keepsTemplate =
+    scope === 'routing' ||
+    (live !== undefined && (content.spec.paused === true || isEqualJson(template, live.spec.template)));
+  const rollout = keepsTemplate
+    ? ({ method: isUnchanged ? 'none' : 'apply', trialSize: 0 } as const)
+    : await rolloutOf(cluster, question, wanted, { elsewhere, isRunning: same !== undefined });
+  if (!keepsTemplate && live?.spec.paused) lines.push('spec.paused: true → nothing');
+  const change: DeploymentChange = {
+    ...rollout,
+    service: target.service,
+    lines,
+    hash: same ? templateHashOf(same) : newTemplateHash(`${operation} ${target.service}`, running),
+    count: (scope === 'routing' ? live : content)?.spec.replicas ?? 0,
+    formerCount: (live?.spec.replicas ?? 0) + elsewhere,
+    numbered,
+  };
+  const isTaken = marker !== undefined && namespace !== target.namespace;
+  const taken = isTaken ? `service "${target.service}" runs in namespace "${namespace}"` : undefined;
+  return {
+    target,
+    change,
+    replaced,
+    hasTrial: sets.some(isTrial),
+    refusal: refusal ?? taken,
+    notes: notesOn(target, wanted, change),
+  };
+}
+
+function notesOn(
+  target: DeploymentTarget,
+  wanted: WantedDeployment,
+  { method, lines }: DeploymentChange,
+): string[] {
+  const ref = deploymentRef(target);
+  const problem = method === 'none' ? notReadyReason(ref, wanted.live) : undefined;
+  return [
+    ...(wanted.live ? notesOnObject(wanted, wanted.live, lines) : []),
+    ...(problem === undefined ? [] : [`${objectLabel(ref)} matches its manifest, but ${problem}`]),
+  ];
+}
+
+/**
+ * @param elsewhere how many of the service's pods this Deployment does not own, and so cannot replace one by one
+ * @param isRunning whether the Deployment has pods of the wanted version, as after a rollout that got stuck
+ */
+async function rolloutOf(
+  cluster: ApplicationCluster,
+  { target, bundle }: Question,
+  { content, live }: WantedDeployment,
+  { elsewhere, isRunning }: { readonly elsewhere: number; readonly isRunning: boolean },
+): Promise<Pick<DeploymentChange, 'method' | 'reason' | 'trialSize'>> {
+  const { replicas: count = 1, strategy } = content.spec;
+  if (elsewhere > 0 && !isRunning) return { method: 'trial', trialSize: count };
+  if (live === undefined) return { method: 'install', trialSize: 0 };
+  const reason = isRunning
+    ? 'pods of this version are running already'
+    : (whyNoTrial(content, await exclusiveClaimOf(cluster, content, target.namespace, bundle)) ??
+      (await whyNoRoom(cluster, content, live)));
+  if (reason !== undefined) return { method: 'kubernetes', reason, trialSize: 0 };
+  // A canary needs room for its last step, so Kubernetes' default of 25% does not limit it.
+  const isUnlimited = target.hasCanary && strategy?.rollingUpdate?.maxSurge === undefined;
+  return {
+    method: 'trial',
+    trialSize: isUnlimited ? count : Math.min(count, rollingUpdateLimits(content).surge),
+  };
+}
+
+/** Foresees the one lack of room that is certain. A trial finds out about the others itself. */
+async function whyNoRoom(
+  cluster: ApplicationCluster,
+  wanted: Deployment,
+  live: Deployment,
+): Promise<string | undefined> {
+  if (!excludesPodsOf(wanted, live) || rollingUpdateLimits(wanted).unavailable === 0) return undefined;
+  const { items } = await cluster.clients.core.listNode();
+  const isFull = items.filter(({ spec }) => !spec?.unschedulable).length <= (live.spec.replicas ?? 1);
+  return isFull ? 'its pods cannot share a node, and every worker node has one' : undefined;
+}
+
+async function exclusiveClaimOf(
+  cluster: ApplicationCluster,
+  { spec }: Deployment,
+  namespace: string,
+  bundle: readonly BundledObject[],
+): Promise<string | undefined> {
+  const kind = 'PersistentVolumeClaim';
+  for (const name of spec.template.spec.volumes?.flatMap(
+    (one) => one.persistentVolumeClaim?.claimName ?? [],
+  ) ?? []) {
+    const written = bundle.find(
+      (one) => one.content.kind === kind && one.content.metadata.name === name && one.namespace === namespace,
+    );
+    const claim = written?.content ?? (await cluster.read({ apiVersion: 'v1', kind, name, namespace }));
+    if (unshareableClaimProblem(claim?.['spec']) !== undefined) return name;
+  }
+  return undefined;
+}
+
+/** Picks a hash whose pods get other instance numbers than those that run, so that routers can tell them apart. */
+function newTemplateHash(seed: string, running: readonly ReplicaSet[]): string {
+  const taken = new Set(running.map((one) => blockOfTemplate(templateHashOf(one))));
+  for (let attempt = 0; ; attempt++) {
+    const hash = sha256Hex(`${seed} ${attempt}`).slice(0, 10);
+    if (!taken.has(blockOfTemplate(hash))) return hash;
+  }
+}

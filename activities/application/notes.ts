@@ -1,0 +1,112 @@
+/** What a plan says about objects that the API server accepts, but that may not work as their author expects. */
+import type { BundledObject } from '../../domain/applications/bundle.ts';
+import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { mapAt, valueAt } from '../../domain/applications/references.ts';
+import { printable } from '../../domain/text/printable.ts';
+import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
+import { formerInstaller } from './objects.ts';
+
+/** @param lines how the object changes */
+export function notesOnObject(one: BundledObject, live: LiveObject, lines: readonly string[]): string[] {
+  const labels = mapAt(one.content, 'metadata.labels');
+  const isFromChart =
+    'helm.sh/chart' in labels ||
+    [labels['app.kubernetes.io/managed-by'], labels['heritage']].includes('Helm');
+  const keys = lines.flatMap((line) => /^data\.(.+): changed$/.exec(line)?.[1] ?? []);
+  const { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace } =
+    live.metadata.annotations ?? {};
+  const notes: string[] = [];
+  if (live.kind === 'Secret' && isFromChart && keys.length > 0)
+    notes.push(
+      `the chart has new values for ${keys.join(', ')} in ${objectLabel(bundledRef(one))}. If it generates them at every "helm template", pods will be locked out of a database that keeps the old ones: give the chart fixed values or an existing Secret`,
+    );
+  if (release !== undefined && formerInstaller(one.content, live) === 'Helm')
+    notes.push(
+      printable(
+        `"helm uninstall ${release}" would still delete these objects. After the release, make Helm forget them with "kubectl delete secret --namespace ${namespace} --selector owner=helm,name=${release}"`,
+      ),
+    );
+  return notes;
+}
+
+const REMEDY = 'with "resources" in the zone file';
+
+/** Names the Ingresses, load balancers and claims among `objects` that nothing in the zone or the bundle will serve. */
+export async function notesOnServing(
+  cluster: ApplicationCluster,
+  objects: readonly BundledObject[],
+  bundle: readonly BundledObject[],
+): Promise<string[]> {
+  const known = new Map<string, Promise<KubernetesObject[]>>();
+  const all: Lister = (apiVersion, kind) => {
+    const written = (): KubernetesObject[] =>
+      bundle.map(({ content }) => content).filter((one) => one.kind === kind);
+    const found =
+      known.get(kind) ?? cluster.list({ apiVersion, kind }).then((live) => [...live, ...written()]);
+    known.set(kind, found);
+    return found;
+  };
+  const notes: string[] = [];
+  for (const one of objects) {
+    const problem = await servingProblem(one.content, all);
+    if (problem !== undefined) notes.push(`${objectLabel(bundledRef(one))} ${problem}`);
+  }
+  return notes;
+}
+
+type Lister = (apiVersion: string, kind: string) => Promise<KubernetesObject[]>;
+
+async function servingProblem(object: KubernetesObject, all: Lister): Promise<string | undefined> {
+  if (object.kind === 'Ingress') {
+    const name =
+      valueAt(object, 'spec.ingressClassName') ??
+      mapAt(object, 'metadata.annotations')['kubernetes.io/ingress.class'];
+    const lack = lackingClass(await all('networking.k8s.io/v1', 'IngressClass'), 'IngressClass', name);
+    return (
+      lack &&
+      `will get no requests: ${lack}. Publish its Deployment with "public_endpoints", or install an ingress controller ${REMEDY}`
+    );
+  }
+  if (object.kind === 'Service' && valueAt(object, 'spec.type') === 'LoadBalancer')
+    return (await hasLoadBalancerController(all))
+      ? undefined
+      : `will get no address: no controller in the zone creates load balancers. Publish its Deployment with "public_endpoints", or install one ${REMEDY}`;
+  const templates = object.kind === 'StatefulSet' ? valueAt(object, 'spec.volumeClaimTemplates') : undefined;
+  for (const claim of object.kind === 'PersistentVolumeClaim' ? [object] : ((templates ?? []) as unknown[])) {
+    if ((await all('v1', 'PersistentVolume')).some((volume) => fits(volume, claim))) continue;
+    const lack = lackingClass(
+      await all('storage.k8s.io/v1', 'StorageClass'),
+      'StorageClass',
+      valueAt(claim, 'spec.storageClassName'),
+    );
+    if (lack !== undefined) return `will get no volume: ${lack}. Install a storage driver ${REMEDY}`;
+  }
+  return undefined;
+}
+
+/** True for an existing volume of the claim's class. */
+const fits = (volume: KubernetesObject, claim: unknown): boolean =>
+  (valueAt(volume, 'spec.storageClassName') ?? '') === (valueAt(claim, 'spec.storageClassName') ?? '');
+
+function lackingClass(classes: readonly KubernetesObject[], kind: string, name: unknown): string | undefined {
+  if (typeof name === 'string')
+    return classes.some(({ metadata }) => metadata.name === name)
+      ? undefined
+      : `the zone has no ${kind} "${printable(name)}"`;
+  const key = `${kind.toLowerCase()}.kubernetes.io/is-default-class`;
+  return classes.some((one) => mapAt(one, 'metadata.annotations')[key] === 'true')
+    ? undefined
+    : `the zone has no default ${kind}`;
+}
+
+async function hasLoadBalancerController(all: Lister): Promise<boolean> {
+  if ((await all('v1', 'Service')).some((one) => valueAt(one, 'status.loadBalancer.ingress') !== undefined))
+    return true;
+  const workloads = [...(await all('apps/v1', 'Deployment')), ...(await all('apps/v1', 'DaemonSet'))];
+  return workloads.some((one) =>
+    /load-balancer-controller|cloud-controller|metallb|kube-vip/.test(
+      JSON.stringify(valueAt(one, 'spec.template.spec.containers')),
+    ),
+  );
+}

@@ -1,0 +1,124 @@
+/** Applies one object of an application, or predicts what that would make of it. */
+import {
+  isFilledAtRunTime,
+  isJob,
+  type BundledObject,
+  FIELD_MANAGER,
+} from '../../domain/applications/bundle.ts';
+import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { isRecord, valueAt } from '../../domain/applications/references.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { httpStatusOfKubernetesError } from '../cloud/kubernetes/errors.ts';
+import {
+  installerOf,
+  withFieldsTakenOver,
+  withoutInstalledFields,
+} from '../cloud/kubernetes/field-managers.ts';
+import { installObjects, type InstalledObject } from '../cloud/kubernetes/installer.ts';
+import { UnknownKind, withoutContent } from '../cloud/kubernetes/objects-api.ts';
+import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
+
+/** A Job that Kubernetes has deleted counts as complete, so it must stay until its failure has been seen. */
+const MIN_JOB_TTL_SECONDS = 60;
+
+export function asInstalled(one: BundledObject): InstalledObject {
+  const { content, namespace } = one;
+  const isShortLived =
+    isJob(content) && Number(valueAt(content, 'spec.ttlSecondsAfterFinished')) < MIN_JOB_TTL_SECONDS;
+  const object = isShortLived
+    ? { ...content, spec: { ...(content['spec'] as object), ttlSecondsAfterFinished: MIN_JOB_TTL_SECONDS } }
+    : content;
+  return { object, namespace, label: objectLabel(bundledRef(one)), isSecret: content.kind === 'Secret' };
+}
+
+/** The installer from which an apply takes the object over. Data that was added to an empty object is never taken. */
+export const formerInstaller = (
+  content: KubernetesObject,
+  live: LiveObject | undefined,
+): string | undefined =>
+  isFilledAtRunTime(content) ? undefined : installerOf(live?.metadata.managedFields ?? []);
+
+/** Makes the next apply remove the fields that kubectl or Helm has set, and that the manifest lacks. */
+export async function takeOverFields(
+  cluster: ApplicationCluster,
+  one: BundledObject,
+  live: LiveObject | undefined,
+): Promise<void> {
+  if (live === undefined || formerInstaller(one.content, live) === undefined) return;
+  const { resourceVersion, managedFields: entries = [] } = live.metadata;
+  const managedFields = withFieldsTakenOver(entries, FIELD_MANAGER);
+  await cluster.api.patch(bundledRef(one), { metadata: { resourceVersion, managedFields } });
+}
+
+export async function applyObject(
+  cluster: ApplicationCluster,
+  one: BundledObject,
+  live: LiveObject | undefined,
+): Promise<void> {
+  await takeOverFields(cluster, one, live);
+  await installObjects(cluster.api, 'apply', [asInstalled(one)]);
+}
+
+export interface Prediction {
+  /** Absent if the API server cannot tell yet. */
+  readonly object?: KubernetesObject | undefined;
+  readonly refusal?: string | undefined;
+  /** What the object needs, and the cluster lacks. */
+  readonly lacks?: 'namespace' | 'kind' | undefined;
+}
+
+const REFUSED = [400, 403, 413, 422];
+/** What the release itself may put right before it applies the object. */
+const PREMATURE = /serviceaccount "[^"]*" not found|no PriorityClass|failed calling webhook/;
+
+/** Asks the API server, with a dry run. */
+export async function predictObject(
+  cluster: ApplicationCluster,
+  one: BundledObject,
+  live: LiveObject | undefined,
+): Promise<Prediction> {
+  const { object, namespace, isSecret } = asInstalled(one);
+  try {
+    if (live === undefined) return await predictCreation(cluster, object, namespace);
+    if (formerInstaller(object, live) === undefined)
+      return { object: (await cluster.dryRun.applyAndRead(object, namespace)) as KubernetesObject };
+    // A dry run cannot take fields over, so try the object that would result.
+    const rest = withoutInstalledFields(live, live.metadata.managedFields ?? [], FIELD_MANAGER);
+    return {
+      object: (await cluster.dryRun.replace(
+        merged(rest, object) as KubernetesObject,
+        namespace,
+      )) as KubernetesObject,
+    };
+  } catch (error) {
+    if (error instanceof UnknownKind) return { lacks: 'kind' };
+    if (PREMATURE.test(reasonOf(error))) return {};
+    if (!REFUSED.includes(httpStatusOfKubernetesError(error) ?? 0))
+      throw isSecret ? withoutContent(error) : error;
+    return { refusal: reasonOf(isSecret ? withoutContent(error) : error) };
+  }
+}
+
+/** A creation is validated before the API server sees that its name is taken. */
+async function predictCreation(
+  cluster: ApplicationCluster,
+  object: KubernetesObject,
+  namespace: string,
+): Promise<Prediction> {
+  if (await cluster.hasNamespace(namespace)) return cluster.dryRun.create(object, namespace).then(() => ({}));
+  await cluster.dryRun.create(
+    { ...object, metadata: { ...object.metadata, namespace: undefined } },
+    SERVICES_NAMESPACE,
+  );
+  return { lacks: 'namespace' };
+}
+
+function merged(base: unknown, over: unknown): unknown {
+  if (!isRecord(base) || !isRecord(over)) return over;
+  return {
+    ...base,
+    ...Object.fromEntries(Object.entries(over).map(([key, value]) => [key, merged(base[key], value)])),
+  };
+}

@@ -1,0 +1,226 @@
+/** Compares an application with the cluster, through dry runs of the API server. It changes nothing. */
+import pMap from 'p-map';
+import { isBuiltIn, isJob, type BundledObject } from '../../domain/applications/bundle.ts';
+import { objectDifferenceLines } from '../../domain/applications/difference.ts';
+import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { podSpecIn } from '../../domain/applications/references.ts';
+import type { HookPhase, LivePlan, ObjectChange, ReleaseRequest } from '../../domain/applications/release.ts';
+import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
+import { podIssues, podNeedsOf } from '../../domain/services/plan/zone-rules.ts';
+import { objectKey, podSpecSchema } from '../../domain/services/spec/deployment.ts';
+import { printableJson } from '../../domain/text/printable.ts';
+import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
+import { jobFailureReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { statefulSetServicesUsing } from '../compat/stateful-set-manifests/conversion.ts';
+import { asActivity } from '../runtime/failures.ts';
+import { soakQueries } from '../service/soak.ts';
+import {
+  ApplicationCluster,
+  bundledRef,
+  CONCURRENT_REQUESTS,
+  type ApplicationAccess,
+  type ApplicationRecord,
+  type LiveObject,
+} from './cluster.ts';
+import { planDeployment } from './deployment-plan.ts';
+import { deploymentRef, WantedDeployments } from './deployments.ts';
+import { hooksOf } from './hooks.ts';
+import { notesOnObject, notesOnServing } from './notes.ts';
+import { formerInstaller, predictObject, type Prediction } from './objects.ts';
+import { indicesInScope } from './scope.ts';
+import { planDeletions } from './pruning.ts';
+
+export interface PlanInput {
+  readonly request: ReleaseRequest;
+  /** Absent for a client's plan. An operation's plan has no lines, which would put the objects into its history. */
+  readonly operation?: string | undefined;
+}
+
+export const applicationQueries = (access: ApplicationAccess) => ({
+  'application.plan': asActivity(
+    'compare the manifests with the cluster',
+    async ({ request, operation }: PlanInput): Promise<LivePlan> => {
+      const cluster = new ApplicationCluster(access, request.application);
+      const [bundle, record] = await Promise.all([cluster.bundle(request, 'plan'), cluster.record()]);
+      const plan = await new Comparison(cluster, request, bundle, record).plan(operation ?? '');
+      if (operation === undefined) return plan;
+      const withoutLines = <T>(one: T): T => ({ ...one, lines: [] });
+      return {
+        ...plan,
+        notes: [],
+        changes: plan.changes.map(withoutLines),
+        deployments: plan.deployments.map(withoutLines),
+      };
+    },
+  ),
+
+  /** `service.watch`, with the permission to watch the pods of any namespace. */
+  'application.watch': soakQueries(access)['service.watch'],
+});
+
+class Comparison {
+  readonly #cluster: ApplicationCluster;
+  readonly #request: ReleaseRequest;
+  readonly #bundle: readonly BundledObject[];
+  readonly #record: ApplicationRecord;
+  readonly #refusals: LivePlan['refusals'][number][] = [];
+  readonly #notes: string[] = [];
+  /** The APIs whose CustomResourceDefinition the release changes. */
+  #redefined: ReadonlySet<string> = new Set();
+
+  constructor(
+    cluster: ApplicationCluster,
+    request: ReleaseRequest,
+    bundle: readonly BundledObject[],
+    record: ApplicationRecord,
+  ) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#bundle = bundle;
+    this.#record = record;
+  }
+
+  async plan(operation: string): Promise<LivePlan> {
+    const [cluster, request, bundle] = [this.#cluster, this.#request, this.#bundle];
+    const indices = indicesInScope(request, bundle);
+    const changes = await this.#changesOf(indices);
+    const wanted = new WantedDeployments(cluster, bundle, request.restart ? 'now' : undefined);
+    const planned = await pMap(
+      request.deployments,
+      (target) => planDeployment(cluster, { target, wanted, bundle, operation, scope: request.scope }),
+      CONCURRENT_REQUESTS,
+    );
+    for (const { target, refusal, notes } of planned) {
+      if (refusal !== undefined) this.#refuse(deploymentRef(target), refusal);
+      this.#notes.push(...notes);
+    }
+    const deployments = planned.map(({ change }) => change);
+    const hooks = await this.#hooks(deployments.every(({ method }) => method === 'install'));
+    const { deletions, kept } = await planDeletions(
+      cluster,
+      request,
+      bundle,
+      planned.flatMap(({ replaced }) => replaced ?? []),
+    );
+    const notes = [
+      ...this.#notes.toSorted(),
+      ...(await notesOnServing(
+        cluster,
+        indices.flatMap((at) => bundle[at] ?? []),
+        bundle,
+      )),
+    ];
+    const isUnfinished =
+      this.#record.operations.some((one) => one !== operation) || planned.some(({ hasTrial }) => hasTrial);
+    const approved = [
+      changes,
+      deployments.map(({ method, lines }) => [method, lines]),
+      hooks,
+      deletions,
+      isUnfinished,
+    ];
+    return {
+      refusals: this.#refusals.toSorted((a, b) => (a.key < b.key ? -1 : 1)),
+      changes,
+      deployments,
+      hooks,
+      deletions,
+      kept,
+      isUnfinished,
+      notes: [...new Set(notes)],
+      digest: sha256Hex(canonicalJson(approved)),
+    };
+  }
+
+  /** Definitions come first, because the API server judges a custom resource by its present definition. */
+  async #changesOf(indices: readonly number[]): Promise<ObjectChange[]> {
+    const apisAt = (index: number): string[] =>
+      apisDefinedByCrd((this.#bundle[index] as BundledObject).content);
+    const compare = async (some: readonly number[]): Promise<ObjectChange[]> =>
+      (await pMap(some, (index) => this.#changeOf(index), CONCURRENT_REQUESTS)).flat();
+    const definitions = await compare(indices.filter((index) => apisAt(index).length > 0));
+    this.#redefined = new Set(definitions.flatMap(({ index }) => apisAt(index)));
+    const others = await compare(indices.filter((index) => apisAt(index).length === 0));
+    return [...definitions, ...others].toSorted((a, b) => a.index - b.index);
+  }
+
+  async #changeOf(index: number): Promise<ObjectChange[]> {
+    const one = this.#bundle[index] as BundledObject;
+    const ref = bundledRef(one);
+    const live = await this.#cluster.read(ref);
+    const prediction = await predictObject(this.#cluster, one, live);
+    const change = { index, label: objectLabel(ref), lines: [] };
+    if (isJob(ref) && live === undefined && this.#hasRun(one)) return [];
+    // Only some fields of a Job can be changed, and one that has failed never runs again.
+    if (isJob(ref) && live && (prediction.refusal ?? jobFailureReason(ref, live)) !== undefined) {
+      this.#check(one, await predictObject(this.#cluster, one, undefined));
+      return [{ ...change, action: 'replace', uid: live.metadata.uid }];
+    }
+    this.#check(one, prediction);
+    if (live === undefined) return [{ ...change, action: 'create' }];
+    const lines = this.#linesOf(one, live, prediction);
+    this.#notes.push(...notesOnObject(one, live, lines));
+    return lines.length === 0 ? [] : [{ ...change, action: 'update', lines }];
+  }
+
+  #linesOf({ content }: BundledObject, live: LiveObject, { object }: Prediction): string[] {
+    const installer = formerInstaller(content, live);
+    return [
+      ...(installer === undefined ? [] : [`taken over from ${installer}`]),
+      ...(statefulSetServicesUsing(live).length > 0 ? ['becomes part of the application'] : []),
+      ...(object ? objectDifferenceLines(live, object) : ['the API server cannot show its changes yet']),
+    ];
+  }
+
+  /** Kubernetes can delete a Job that has finished. */
+  #hasRun(job: BundledObject): boolean {
+    const key = objectKey(bundledRef(job));
+    return [...this.#record.objects, ...this.#request.formerObjects].some(
+      (one) => one.digest === job.digest && objectKey(one) === key,
+    );
+  }
+
+  /** Hooks belong to a new version of the manifests. A repair, a restart or a new image runs none. */
+  async #hooks(isFirst: boolean): Promise<LivePlan['hooks']> {
+    const [{ scope, bundle, isRollback }, record] = [this.#request, this.#record];
+    const action = isRollback ? 'rollback' : isFirst && record.bundle === undefined ? 'install' : 'upgrade';
+    const isDue =
+      scope === 'application' && (bundle !== record.bundle || (isRollback && record.operations.length > 0));
+    const phase = async (event: string): Promise<HookPhase> => {
+      const { objects, stages } = hooksOf(isDue ? this.#bundle : [], event);
+      for (const one of objects) this.#check(one, await predictObject(this.#cluster, one, undefined));
+      return { event, labels: objects.map((one) => objectLabel(bundledRef(one))), stages: stages.length };
+    };
+    return { before: await phase(`pre-${action}`), after: await phase(`post-${action}`) };
+  }
+
+  #check(one: BundledObject, { refusal, lacks }: Prediction): void {
+    const [ref, { content, namespace }] = [bundledRef(one), one];
+    if (refusal !== undefined && !this.#redefined.has(`${ref.apiVersion}/${ref.kind}`))
+      this.#refuse(ref, refusal);
+    if (lacks === 'kind' && !this.#defines(`${ref.apiVersion}/${ref.kind}`))
+      this.#refuse(ref, `the API server does not serve this kind in ${ref.apiVersion}`);
+    if (lacks === 'namespace' && content.metadata.namespace !== undefined && !this.#creates(namespace))
+      this.#refuse(ref, `namespace "${namespace}" does not exist`);
+    const pods = isBuiltIn(content) ? podSpecSchema.safeParse(podSpecIn(content)).data : undefined;
+    for (const { path, value, expected } of pods
+      ? podIssues('pods', podNeedsOf(pods), this.#request.rules)
+      : [])
+      this.#refuse(ref, `${path}: ${printableJson(value)}, expected ${expected}`);
+  }
+
+  #defines(api: string): boolean {
+    return this.#bundle.some(({ content }) => apisDefinedByCrd(content).includes(api));
+  }
+
+  #creates(namespace: string): boolean {
+    return (
+      this.#request.deployments.some((one) => one.namespace === namespace) ||
+      this.#bundle.some(({ content }) => content.kind === 'Namespace' && content.metadata.name === namespace)
+    );
+  }
+
+  #refuse(ref: Parameters<typeof objectKey>[0], reason: string): void {
+    this.#refusals.push({ key: objectKey(ref), label: objectLabel(ref), reason });
+  }
+}

@@ -1,0 +1,201 @@
+/** Waits for all workloads of a release, and tells a release that is starting from one that has failed. */
+import pMap from 'p-map';
+import { rollingUpdateLimits } from '../../domain/applications/deployment.ts';
+import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { startsNewPods } from '../../domain/applications/release.ts';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import { whyPodIsNotReady, lastExitText } from '../../domain/failures/pod.ts';
+import { hasReadinessCheck, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { unreadyObjects } from '../cloud/kubernetes/installer.ts';
+import { whyPodIsDown, statusWithLastOutput } from '../cloud/kubernetes/pods.ts';
+import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
+import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
+import type { InstancePod } from '../service/instance-pods.ts';
+import { IMAGE_PULL_GRACE_MS, MAX_RESTARTS } from '../service/instances.ts';
+import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts';
+import { CONCURRENT_REQUESTS } from './cluster.ts';
+import { deploymentRef, isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { asInstalled } from './objects.ts';
+import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
+import { indicesInScope } from './scope.ts';
+import { podsByVersion } from './traffic.ts';
+import { valueAt } from '../../domain/applications/references.ts';
+import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
+
+const DELAY_MS = 500;
+/** How long pods must lack room before a trial does without them. */
+const NO_ROOM_MS = 5_000;
+
+/** Passed from one attempt to the next in the heartbeat details. */
+interface Progress {
+  /** When each workload was last seen starting, and not crashing: by service, and under "" for all others. */
+  readonly startingAt: Record<string, number>;
+  /** By service. */
+  readonly noRoomSince: Record<string, number | undefined>;
+  /** The trials that are smaller than planned, for lack of room. */
+  readonly shrunk: Record<string, number>;
+  readonly lastExits: Record<string, string>;
+}
+
+interface Waiting {
+  readonly service: string;
+  readonly reason: string;
+  /** The new pods. */
+  readonly pods: readonly InstancePod[];
+  readonly hasMinReadySeconds: boolean;
+}
+
+export class ReleaseReadiness {
+  readonly #running: RunningRelease;
+  readonly #sizes: TrialSizes;
+  readonly #progress: Progress;
+  /** By service, the size of each trial that the last check has found. */
+  #trials: Record<string, number> = {};
+
+  constructor(running: RunningRelease, sizes: TrialSizes) {
+    this.#running = running;
+    this.#sizes = sizes;
+    this.#progress = (lastHeartbeatDetails() as Progress | undefined) ?? {
+      startingAt: { '': temporalNow() },
+      noRoomSince: {},
+      shrunk: {},
+      lastExits: {},
+    };
+  }
+
+  /**
+   * Returns the sizes of the trials. One that found no room at all has been handed to Kubernetes, and is left out.
+   *
+   * @throws {NotYet} until everything is ready, or `GateFailed` if something will not be
+   */
+  async check(): Promise<TrialSizes> {
+    const { release, deployments, cluster, bundle } = this.#running;
+    const { changes, isUnfinished } = release.live;
+    const indices = isUnfinished ? indicesInScope(release, bundle) : changes.map(({ index }) => index);
+    const objects = indices
+      .map((index) => asInstalled(this.#running.objectOf({ index })))
+      .filter(({ object }) => hasReadinessCheck(object));
+    const others = await unreadyObjects(cluster.access.kubernetes, objects, this.#progress.lastExits);
+    this.#trials = {};
+    const awaited = deployments.filter(({ method }) => isUnfinished || method !== 'none');
+    const waiting = (await pMap(awaited, (one) => this.#waitingOf(one), CONCURRENT_REQUESTS)).flat();
+    const starting = waiting
+      .filter(({ pods }) => !pods.some(({ restarts }) => restarts > 0))
+      .map(({ service }) => service);
+    for (const name of others.length > 0 ? ['', ...starting] : starting)
+      this.#progress.startingAt[name] = temporalNow();
+    sendHeartbeat(this.#progress);
+    for (const one of waiting) await this.#failIfUnrecoverable(one);
+    const reasons = [...waiting.map(({ reason }) => reason), ...others];
+    if (reasons.length > 0) throw new NotYet(`waiting for ${reasons.slice(0, 5).join('; ')}`, DELAY_MS);
+    return this.#trials;
+  }
+
+  async #waitingOf(deployment: ReleasedDeployment): Promise<Waiting[]> {
+    const [{ cluster }, { service, target, hash }] = [this.#running, deployment];
+    const [ref, set] = [deploymentRef(target), await cluster.read<ReplicaSet>(replicaSetRef(target, hash))];
+    const trial = set && isTrial(set) ? set : undefined;
+    const live = trial ? undefined : await cluster.read(ref);
+    const wasTried = deployment.method === 'trial' && set === undefined;
+    if (wasTried) throw new ZonewrightError('GateFailed', `The trial of ${objectLabel(ref)} was deleted`);
+    // A release that was interrupted while it handed over a trial without room has left the Deployment paused.
+    if (startsNewPods(deployment) && valueAt(live, 'spec.paused')) await this.#running.handOver(deployment);
+    const problem = trial ? await this.#trialProblem(deployment, trial) : notReadyReason(ref, live);
+    if (problem === undefined) return [];
+    const { next } = await podsByVersion(cluster, deployment);
+    const down = next.filter(({ isUp }) => !isUp);
+    if (trial) await this.#makeRoom(deployment, trial, next);
+    const refused = set?.status?.conditions?.find(({ type }) => type === 'ReplicaFailure')?.message;
+    if (refused?.includes('violates PodSecurity'))
+      throw new ZonewrightError('GateFailed', `${objectLabel(ref)} cannot start: ${refused}`);
+    const why = down[0] ? `${down[0].name}: ${whyPodIsNotReady(down[0].status)}` : refused;
+    return [
+      {
+        service,
+        pods: startsNewPods(deployment) ? next : [],
+        hasMinReadySeconds: Boolean(valueAt(set, 'spec.minReadySeconds')),
+        reason: `${objectLabel(ref)}: ${problem}${why ? ` (${why})` : ''}`,
+      },
+    ];
+  }
+
+  async #trialProblem(
+    { service, target, hash }: ReleasedDeployment,
+    { spec, status }: ReplicaSet,
+  ): Promise<string | undefined> {
+    const size = this.#progress.shrunk[service] ?? this.#sizes[service] ?? spec.replicas;
+    if (size !== spec.replicas)
+      await this.#running.cluster.api.patch(replicaSetRef(target, hash), { spec: { replicas: size } });
+    this.#trials[service] = size;
+    const available = status?.availableReplicas ?? 0;
+    return available >= size ? undefined : `${available} of ${size} new pods are available`;
+  }
+
+  /** A trial makes do with the pods that fit. If none does, old pods must go first. */
+  async #makeRoom(
+    deployment: ReleasedDeployment,
+    trial: ReplicaSet,
+    pods: readonly InstancePod[],
+  ): Promise<void> {
+    const [{ service, numbered }, { noRoomSince, shrunk }] = [deployment, this.#progress];
+    const placed = pods.filter((pod) => !isUnschedulable(pod)).length;
+    const isOverQuota = trial.status?.conditions?.some(({ message }) => message?.includes('exceeded quota'));
+    noRoomSince[service] =
+      placed < pods.length || isOverQuota ? (noRoomSince[service] ?? temporalNow()) : undefined;
+    if (temporalNow() - (noRoomSince[service] ?? Infinity) < NO_ROOM_MS) return;
+    noRoomSince[service] = undefined;
+    const { unavailable } = rollingUpdateLimits((await this.#running.versionOf(deployment)).wanted.content);
+    if (numbered.length > 0) {
+      if (pods.filter(({ isUp }) => isUp).length === placed)
+        await this.#stopNumberedInstance(deployment, placed + unavailable);
+    } else if (placed > 0) shrunk[service] = placed;
+    else if (unavailable > 0) await this.#running.handOver(deployment);
+  }
+
+  /** Kubernetes cannot make room for a Deployment by stopping the pods of a StatefulSet. */
+  async #stopNumberedInstance({ service, count }: ReleasedDeployment, dispensable: number): Promise<void> {
+    const { cluster, snapshots } = this.#running;
+    const sets = (await listStatefulSets(cluster.clients, service)).filter(({ replicas }) => replicas > 0);
+    const [set] = sets;
+    if (set === undefined || sets.reduce((sum, { replicas }) => sum + replicas, dispensable) <= count) return;
+    const ref = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: set.name, namespace: set.namespace };
+    await snapshots.save({ ref, before: await cluster.read(ref) });
+    await patchStatefulSet(cluster.clients, set, { replicas: set.replicas - 1 });
+  }
+
+  /** A pod may crash until the rest of the application is up, so only a crash after that counts. */
+  async #failIfUnrecoverable({ service, pods, hasMinReadySeconds }: Waiting): Promise<void> {
+    const othersUpAt = Math.max(
+      ...Object.entries(this.#progress.startingAt).map(([name, at]) => (name === service ? 0 : at)),
+    );
+    // Kubernetes gives times in whole seconds.
+    const crashed = pods.filter((one) => lastCrashedStart(one) + 1_000 > othersUpAt);
+    const pod =
+      pods.find(({ lacksImage }) => lacksImage && activityAgeMs() > IMAGE_PULL_GRACE_MS) ??
+      crashed.find(
+        (one) => (one.restarts >= MAX_RESTARTS && !one.isUp) || (hasMinReadySeconds && hasServed(one)),
+      );
+    if (pod === undefined) return;
+    const { core } = this.#running.cluster.clients;
+    const because = pod.isUp
+      ? lastExitText(await statusWithLastOutput(core, pod))
+      : await whyPodIsDown(core, pod);
+    throw new ZonewrightError('GateFailed', `Pod ${pod.name} of ${service} cannot run: ${because}`, {
+      details: { instance: pod.number, node: pod.node },
+    });
+  }
+}
+
+const hasServed = ({ status }: InstancePod): boolean =>
+  status.conditions?.some(({ type }) => type === SERVING_READINESS_GATE) === true;
+
+const isUnschedulable = ({ status }: InstancePod): boolean =>
+  status.conditions?.some((one) => one.type === 'PodScheduled' && one.status === 'False') === true;
+
+/** When the latest run that has ended began. */
+const lastCrashedStart = ({ status }: InstancePod): number =>
+  Math.max(
+    ...(status.containerStatuses ?? []).map(({ state, lastState }) =>
+      new Date((state?.terminated ?? lastState?.terminated)?.startedAt ?? 0).getTime(),
+    ),
+  );

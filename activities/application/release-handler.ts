@@ -1,0 +1,153 @@
+/** Opens the release of an application, and undoes all that it has changed. */
+import { applyRank, isJob } from '../../domain/applications/bundle.ts';
+import { valueAt } from '../../domain/applications/references.ts';
+import { NotYet } from '../../domain/errors.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { objectKey } from '../../domain/services/spec/deployment.ts';
+import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { isRunningToCompletion } from '../cloud/kubernetes/installer.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
+import { requireOutOfServices } from '../service/kubernetes-services.ts';
+import { ApplicationCluster, type ApplicationAccess, type ApplicationRecord } from './cluster.ts';
+import { isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { deleteUnusedCopies } from './pruning.ts';
+import { Snapshots, type Snapshot } from './snapshots.ts';
+import { goBack, podsByVersion, type Versioned } from './traffic.ts';
+import type { PodStatusView } from '../../domain/failures/pod.ts';
+import { lostNodes } from '../service/dead-machines.ts';
+
+const DELAY_MS = 500;
+
+export const applicationReleaseHandler = (
+  access: ApplicationAccess,
+): ResourceHandler<PlanOf<'application-release'>, RefOf<'application-release'>> => ({
+  async describe({ application }, { owner, signal }) {
+    const { operations } = await new ApplicationCluster(access, application, signal).record();
+    return operations.includes(owner.operation)
+      ? [{ ref: { id: application }, owned: true, attempt: 0, mismatch: [] }]
+      : [];
+  },
+
+  /** Also creates the namespaces of the Deployments, which hooks may need. */
+  async create({ application, deployments }, { owner, signal }) {
+    const cluster = new ApplicationCluster(access, application, signal);
+    for (const name of new Set(deployments.map(({ namespace }) => namespace)))
+      await cluster.api.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }, name);
+    const record = await cluster.record();
+    await cluster.writeRecord({
+      ...record,
+      operations: [...new Set([...record.operations, owner.operation])],
+    });
+    return { id: application };
+  },
+
+  async remove(_ref, plan, { owner, signal }) {
+    if (!plan || !owner) return;
+    const versions = plan.deployments.flatMap(({ hash, ...name }) =>
+      hash === undefined ? [] : { ...name, hash },
+    );
+    await undoRelease(new ApplicationCluster(access, plan.application, signal), owner.operation, versions);
+  },
+
+  leftovers: 'with its parent',
+});
+
+async function undoRelease(
+  cluster: ApplicationCluster,
+  operation: string,
+  versions: readonly Versioned[],
+): Promise<void> {
+  const snapshots = new Snapshots(cluster, operation);
+  await goBack(cluster, snapshots, { operation, versions, sequence: Number.MAX_SAFE_INTEGER });
+  const [saved, record] = [await snapshots.all(), await cluster.record()];
+  for (const one of saved.filter(({ movesTraffic }) => !movesTraffic)) {
+    await snapshots.restore(one);
+    if (one.ref.kind === 'StatefulSet' && one.before) await replaceStuckPods(cluster, one);
+  }
+  for (const version of versions) await removeVersion(cluster, version, saved);
+  // A migration that is still running may need what the release has created. The next release deletes that.
+  const mustStay = (await hasRunningJob(cluster, record))
+    ? ({ ref }: Snapshot) => !['Deployment', 'Service'].includes(ref.kind)
+    : () => false;
+  const created = saved
+    .filter((one) => one.before === undefined && !mustStay(one))
+    .map(({ ref }) => ({ ...ref, namespace: ref.namespace ?? '' }));
+  for (const ref of created.toSorted((a, b) => applyRank(b) - applyRank(a))) await cluster.api.remove(ref);
+  const deleted = new Set(created.map(objectKey));
+  const objects = await deleteUnusedCopies(
+    cluster,
+    record.objects.filter((one) => !deleted.has(objectKey(one))),
+  );
+  await snapshots.discard('own');
+  await cluster.writeRecord({
+    ...record,
+    objects,
+    operations: record.operations.filter((one) => one !== operation),
+  });
+}
+
+/** Deletes a trial, or waits until Kubernetes has replaced the pods that the Deployment had adopted. */
+async function removeVersion(
+  cluster: ApplicationCluster,
+  version: Versioned,
+  saved: readonly Snapshot[],
+): Promise<void> {
+  const ref = replicaSetRef(version, version.hash);
+  const set = await cluster.read<ReplicaSet>(ref);
+  if (set === undefined) return;
+  const snapshot = saved.find(
+    (one) =>
+      one.ref.kind === 'Deployment' &&
+      one.ref.name === version.name &&
+      one.ref.namespace === version.namespace,
+  );
+  if (isTrial(set) || (snapshot && snapshot.before === undefined)) {
+    requireOutOfServices(
+      (await podsByVersion(cluster, version)).next.filter(({ isWithdrawn }) => isWithdrawn),
+    );
+    if (!isTrial(set) && snapshot) await cluster.api.remove(snapshot.ref);
+    await cluster.api.remove(ref);
+    return;
+  }
+  // A Deployment that was broken before may never finish its way back.
+  if (snapshot === undefined || notReadyReason(snapshot.ref, snapshot.before) !== undefined) return;
+  const live = await cluster.read(snapshot.ref);
+  const problem =
+    set.spec.replicas > 0
+      ? `${set.spec.replicas} new pods are still running`
+      : notReadyReason(snapshot.ref, live);
+  // Kubernetes needs minutes to replace the pods of a dead node.
+  if (problem !== undefined && (set.spec.replicas > 0 || (await lostNodes(cluster.clients)).length === 0))
+    throw new NotYet(
+      `waiting until Deployment "${version.name}" has its earlier pods back: ${problem}`,
+      DELAY_MS,
+    );
+}
+
+/** A StatefulSet does not replace a pod that has never become ready, not even when its template is put back. */
+async function replaceStuckPods(cluster: ApplicationCluster, { ref }: Snapshot): Promise<void> {
+  const set = await cluster.read(ref);
+  if (set === undefined) return;
+  if (valueAt(set, 'status.observedGeneration') !== valueAt(set, 'metadata.generation'))
+    throw new NotYet(`waiting until Kubernetes has seen the earlier StatefulSet "${ref.name}"`, DELAY_MS);
+  const pods = { apiVersion: 'v1', kind: 'Pod', namespace: ref.namespace };
+  for (const { metadata, status } of await cluster.list<{ status?: PodStatusView }>(
+    pods,
+    'controller-revision-hash',
+  )) {
+    const isOwn = metadata.ownerReferences?.some(
+      ({ kind, name }) => kind === 'StatefulSet' && name === ref.name,
+    );
+    const isOutdated =
+      metadata.labels?.['controller-revision-hash'] !== valueAt(set, 'status.updateRevision');
+    const isReady = status?.conditions?.some(
+      (one) => one.type === 'ContainersReady' && one.status === 'True',
+    );
+    if (isOwn && isOutdated && !isReady) await cluster.api.remove({ ...pods, name: metadata.name });
+  }
+}
+
+async function hasRunningJob(cluster: ApplicationCluster, { objects }: ApplicationRecord): Promise<boolean> {
+  for (const job of objects.filter(isJob)) if (await isRunningToCompletion(cluster.api, job)) return true;
+  return false;
+}

@@ -1,0 +1,191 @@
+/** Carries out the approved changes of a release. Every method can be repeated. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import pMap from 'p-map';
+import {
+  applyRank,
+  isAppliedBeforePods,
+  isJob,
+  isNeverDeleted,
+  type BundledObject,
+} from '../../domain/applications/bundle.ts';
+import { selects } from '../../domain/applications/references.ts';
+import {
+  startsNewPods,
+  type DeploymentChange,
+  type DeploymentTarget,
+  type ObjectChange,
+  type Release,
+} from '../../domain/applications/release.ts';
+import { installObjects } from '../cloud/kubernetes/installer.ts';
+import { ApplicationCluster, bundledRef, CONCURRENT_REQUESTS, type ApplicationAccess } from './cluster.ts';
+import { isTrial, listReplicaSets, templateHashOf, WantedDeployments, replicaSetRef } from './deployments.ts';
+import { markedDeployment, markerOf, markService } from './markers.ts';
+import { applyObject, asInstalled } from './objects.ts';
+import { distinctObjects, listedObject } from './pruning.ts';
+import { indicesInScope } from './scope.ts';
+import { Snapshots } from './snapshots.ts';
+import { readmitPods } from './traffic.ts';
+import { createReplicaSet, handOver, resume, saveDeployment, type NewVersion } from './trial.ts';
+import { isCrd } from '../../domain/zone/kubernetes/apis.ts';
+
+/** The API server starts using a changed CustomResourceDefinition shortly after the write, and does not say when. */
+const NEW_SCHEMA_MS = 1_000;
+
+export interface ReleasedDeployment extends DeploymentChange {
+  readonly target: DeploymentTarget;
+}
+
+/** By service, how many pods its trial is to have. */
+export type TrialSizes = Readonly<Record<string, number>>;
+
+export class RunningRelease {
+  readonly cluster: ApplicationCluster;
+  readonly release: Release;
+  readonly bundle: readonly BundledObject[];
+  readonly snapshots: Snapshots;
+  readonly deployments: readonly ReleasedDeployment[];
+  #wanted: WantedDeployments | undefined;
+
+  private constructor(cluster: ApplicationCluster, release: Release, bundle: readonly BundledObject[]) {
+    this.cluster = cluster;
+    this.release = release;
+    this.bundle = bundle;
+    this.snapshots = new Snapshots(cluster, release.operation);
+    this.deployments = release.live.deployments.map((change, at) => ({
+      ...change,
+      target: release.deployments[at] as DeploymentTarget,
+    }));
+  }
+
+  static async open(access: ApplicationAccess, release: Release): Promise<RunningRelease> {
+    const cluster = new ApplicationCluster(access, release.application);
+    return new RunningRelease(cluster, release, await cluster.bundle(release));
+  }
+
+  async versionOf({ target, hash, count }: ReleasedDeployment): Promise<NewVersion> {
+    const { restart, startedAt } = this.release;
+    this.#wanted ??= new WantedDeployments(this.cluster, this.bundle, restart ? startedAt : undefined);
+    // The plan has counted the pods that the Deployment takes over from others.
+    return { target, hash, wanted: await this.#wanted.of(target, count) };
+  }
+
+  /** Applies the objects and starts all Deployments. A Deployment with a trial stays as it is. */
+  async start(sizes: TrialSizes): Promise<void> {
+    const changes = this.release.live.changes.filter((change) => !this.#waitsForTrial(change));
+    const comesFirst = (change: ObjectChange): boolean => isAppliedBeforePods(this.objectOf(change).content);
+    await this.#recordObjects(false);
+    await this.#apply(changes.filter(comesFirst));
+    if (changes.some((change) => change.action === 'update' && isCrd(this.objectOf(change).content)))
+      await sleep(NEW_SCHEMA_MS);
+    await pMap(
+      this.deployments,
+      (one) => this.#startDeployment(one, sizes[one.service] ?? 0),
+      CONCURRENT_REQUESTS,
+    );
+    await this.#apply(changes.filter((change) => !comesFirst(change)));
+    await this.#recordObjects(true);
+  }
+
+  /** Ends a trial. Kubernetes replaces the Deployment's remaining old pods. */
+  async handOver(deployment: ReleasedDeployment): Promise<void> {
+    await this.applyServicesOf(deployment);
+    await handOver(this.cluster, this.snapshots, await this.versionOf(deployment));
+  }
+
+  /** Changes the Services that select a trial's pods. Until now, they have led to the old pods. */
+  applyServicesOf(deployment: ReleasedDeployment): Promise<void> {
+    return this.#apply(this.release.live.changes.filter((change) => this.#isServiceOf(deployment, change)));
+  }
+
+  objectOf({ index }: Pick<ObjectChange, 'index'>): BundledObject {
+    return this.bundle[index] as BundledObject;
+  }
+
+  #waitsForTrial(change: ObjectChange): boolean {
+    return this.deployments.some((one) => this.#isServiceOf(one, change));
+  }
+
+  #isServiceOf({ method, target }: ReleasedDeployment, change: ObjectChange): boolean {
+    const { content, namespace } = this.objectOf(change);
+    if (
+      method !== 'trial' ||
+      change.action !== 'update' ||
+      content.kind !== 'Service' ||
+      namespace !== target.namespace
+    )
+      return false;
+    const written = this.bundle.find(
+      (one) =>
+        one.role === 'deployment' && one.namespace === namespace && one.content.metadata.name === target.name,
+    );
+    return selects(content, written?.content ?? { ...content, spec: { template: target.template } });
+  }
+
+  /** A Job gets its digest only once it exists, because a recorded Job that is missing counts as finished. */
+  async #recordObjects(areApplied: boolean): Promise<void> {
+    const [record, changed] = [
+      await this.cluster.record(),
+      new Set(this.release.live.changes.map(({ index }) => index)),
+    ];
+    const objects = indicesInScope(this.release, this.bundle).map((index) => {
+      const listed = listedObject(this.objectOf({ index }));
+      return isJob(listed) && changed.has(index) && !areApplied ? { ...listed, digest: '' } : listed;
+    });
+    await this.cluster.writeRecord({ ...record, objects: distinctObjects([...record.objects, ...objects]) });
+  }
+
+  async #apply(changes: readonly ObjectChange[]): Promise<void> {
+    for (const sameRank of Map.groupBy(changes, (change) =>
+      applyRank(this.objectOf(change).content),
+    ).values())
+      await pMap(sameRank, (change) => this.#applyOne(change), CONCURRENT_REQUESTS);
+  }
+
+  async #applyOne(change: ObjectChange): Promise<void> {
+    const one = this.objectOf(change);
+    const ref = bundledRef(one);
+    const live = await this.cluster.read(ref);
+    if (live && live.metadata.uid === change.uid) {
+      await installObjects(this.cluster.api, 'delete', [asInstalled(one)]);
+      return applyObject(this.cluster, one, undefined);
+    }
+    // An undo runs no Job again, shrinks no claim and deletes no data. Copies go when no pod template names them.
+    const isUndone = live
+      ? change.action === 'update' && ref.kind !== 'PersistentVolumeClaim'
+      : one.role !== 'copy' && !isNeverDeleted(one.content);
+    if (isUndone && !isJob(ref))
+      await this.snapshots.save({ ref, before: live, movesTraffic: this.#waitsForTrial(change) });
+    await applyObject(this.cluster, one, live);
+  }
+
+  async #startDeployment(deployment: ReleasedDeployment, trialSize: number): Promise<void> {
+    const [{ cluster, snapshots, release }, { target, method, hash }] = [this, deployment];
+    if (release.live.isUnfinished) await this.#freeFromEarlierRelease(deployment);
+    if (method === 'none') return;
+    const marker = await cluster.read(markerOf(target.service));
+    if (markedDeployment(marker) === undefined) {
+      await snapshots.save({ ref: markerOf(target.service), before: marker });
+      await markService(cluster, target);
+    }
+    if (release.scope === 'routing') return;
+    const version = await this.versionOf(deployment);
+    if (!startsNewPods(deployment)) {
+      await saveDeployment(snapshots, version);
+      return applyObject(cluster, version.wanted, version.wanted.live);
+    }
+    await createReplicaSet(cluster, snapshots, version, trialSize);
+    await readmitPods(cluster, target, hash);
+    const set = await cluster.read(replicaSetRef(target, hash));
+    if (method !== 'trial' || (set && !isTrial(set))) await this.handOver(deployment);
+  }
+
+  /** A release that was terminated can have left the Deployment paused, or its pods out of their Services. */
+  async #freeFromEarlierRelease(deployment: ReleasedDeployment): Promise<void> {
+    const [{ cluster }, { target }] = [this, deployment];
+    const { live, content } = (await this.versionOf(deployment)).wanted;
+    if (live?.spec.paused && !content.spec.paused && !startsNewPods(deployment))
+      await resume(cluster, target);
+    for (const set of await listReplicaSets(cluster, target))
+      if (!isTrial(set) && set.spec.replicas > 0) await readmitPods(cluster, target, templateHashOf(set));
+  }
+}

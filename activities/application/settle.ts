@@ -1,0 +1,86 @@
+/** Ends a committed release. Afterwards the cluster holds only what the manifests describe. */
+import pMap from 'p-map';
+import { applyRank } from '../../domain/applications/bundle.ts';
+import type { DeploymentName } from '../../domain/applications/release.ts';
+import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
+import { NotYet } from '../../domain/errors.ts';
+import { objectKey } from '../../domain/services/spec/deployment.ts';
+import { lostNodes } from '../service/dead-machines.ts';
+import { listInstancePods, setPodsDeregistered } from '../service/instance-pods.ts';
+import { requireOutOfServices } from '../service/kubernetes-services.ts';
+import { changeTrafficSplit } from '../service/traffic.ts';
+import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
+import { deploymentRef, isTrial, listReplicaSets, replicaSetRef, templateHashOf } from './deployments.ts';
+import { markerOf, markService } from './markers.ts';
+import { deleteUnusedCopies, distinctObjects } from './pruning.ts';
+import type { ReleasedDeployment, RunningRelease } from './running-release.ts';
+import { podsByVersion } from './traffic.ts';
+
+const DELAY_MS = 500;
+
+export async function settleRelease(running: RunningRelease): Promise<void> {
+  const { cluster, release, bundle, deployments, snapshots } = running;
+  const { deletions, isUnfinished } = release.live;
+  const wanted = new Set(bundle.map((one) => objectKey(bundledRef(one))));
+  const changed = deployments.filter(({ method }) => isUnfinished || method !== 'none');
+  await pMap(changed, (one) => settleDeployment(running, one), CONCURRENT_REQUESTS);
+  for (const one of release.removed)
+    await removeService(cluster, one, !wanted.has(objectKey(deploymentRef(one))));
+  for (const one of deletions.toSorted((a, b) => applyRank(b) - applyRank(a))) await cluster.api.remove(one);
+  await snapshots.discard('all');
+  const [record, deleted] = [await cluster.record(), new Set(deletions.map(objectKey))];
+  const formerCopies = release.formerObjects.filter(({ role }) => role === 'copy');
+  const remaining = distinctObjects([...formerCopies, ...record.objects]).filter(
+    (one) =>
+      one.role === 'copy' || (release.isComplete ? wanted.has(objectKey(one)) : !deleted.has(objectKey(one))),
+  );
+  const isGone = release.isComplete && deployments.length === 0;
+  await cluster.writeRecord({
+    bundle: isGone
+      ? undefined
+      : release.scope === 'application'
+        ? (release.bundle ?? record.bundle)
+        : record.bundle,
+    objects: await deleteUnusedCopies(cluster, remaining),
+    operations: [],
+  });
+}
+
+async function settleDeployment(
+  { cluster, release }: RunningRelease,
+  { target }: ReleasedDeployment,
+): Promise<void> {
+  await markService(cluster, target);
+  // A trial that is left now is that of a release which was kept or terminated.
+  for (const set of (await listReplicaSets(cluster, target)).filter(isTrial)) {
+    const hash = templateHashOf(set);
+    const { next } = await podsByVersion(cluster, { ...target, hash });
+    await setPodsDeregistered(
+      cluster.clients,
+      next.filter(({ isWithdrawn }) => !isWithdrawn),
+      release.operation,
+    );
+    requireOutOfServices(next);
+    await cluster.api.remove({ ...replicaSetRef(target, hash), name: set.metadata.name });
+  }
+  await changeTrafficSplit(cluster.access, target.service, () => undefined);
+}
+
+/** @param deletes false if the Deployment stays in the manifests, though no longer as a service */
+async function removeService(
+  cluster: ApplicationCluster,
+  name: DeploymentName,
+  deletes: boolean,
+): Promise<void> {
+  if (deletes) {
+    await cluster.api.remove(deploymentRef(name));
+    for (const set of await listReplicaSets(cluster, name))
+      await cluster.api.remove({ ...replicaSetRef(name, ''), name: set.metadata.name });
+    const lost = await lostNodes(cluster.clients);
+    const pods = await listInstancePods(cluster.clients, name.service);
+    const left = pods.find(({ generation, node }) => generation === WHOLE_DEPLOYMENT && !lost.includes(node));
+    if (left) throw new NotYet(`waiting until ${left.name} has terminated`, DELAY_MS);
+  }
+  await changeTrafficSplit(cluster.access, name.service, () => undefined);
+  await cluster.api.remove(markerOf(name.service));
+}

@@ -1,0 +1,201 @@
+/** Moves requests between a trial and the pods that it replaces: in the routers, and in Kubernetes Services. */
+import pMap from 'p-map';
+import type { DeploymentName } from '../../domain/applications/release.ts';
+import { blockOfTemplate, TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
+import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
+import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
+import { NotYet } from '../../domain/errors.ts';
+import { valueAt } from '../../domain/applications/references.ts';
+import { readEffectiveRouting } from '../service/current-routing.ts';
+import { listInstancePods, setPodsDeregistered, type InstancePod } from '../service/instance-pods.ts';
+import { isEndpoint, serves } from '../service/kubernetes-services.ts';
+import { requireReached } from '../service/reachability.ts';
+import { outdatedRouters, registeredAddressMatchesPodIp } from '../service/routing.ts';
+import { advanceSplit, changeTrafficSplit, requireApplied } from '../service/traffic.ts';
+import { CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
+import { isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import type { Snapshots } from './snapshots.ts';
+
+const DELAY_MS = 250;
+
+export interface Versioned extends DeploymentName {
+  /** The `pod-template-hash` of the new version. */
+  readonly hash: string;
+}
+
+/** The pods of the new version, and the service's others. */
+export async function podsByVersion(
+  cluster: ApplicationCluster,
+  { service, hash }: Pick<Versioned, 'service' | 'hash'>,
+): Promise<Record<'next' | 'old', InstancePod[]>> {
+  const pods = (await listInstancePods(cluster.clients, service)).filter(({ isLeaving }) => !isLeaving);
+  const { next = [], old = [] } = Object.groupBy(pods, ({ labels }) =>
+    labels[TEMPLATE_HASH_LABEL] === hash ? 'next' : 'old',
+  );
+  return { next, old };
+}
+
+/** Makes the pods that a trial creates from now on start outside their Services, or with `null` inside. */
+async function withholdFuturePods(
+  cluster: ApplicationCluster,
+  version: Versioned,
+  operation: string | null,
+): Promise<void> {
+  const ref = replicaSetRef(version, version.hash);
+  const set = await cluster.read<ReplicaSet>(ref);
+  if (
+    !set ||
+    !isTrial(set) ||
+    (set.spec.template.metadata.annotations?.[DEREGISTERED_ANNOTATION] ?? null) === operation
+  )
+    return;
+  await cluster.api.patch(ref, {
+    spec: { template: { metadata: { annotations: { [DEREGISTERED_ANNOTATION]: operation } } } },
+  });
+}
+
+/** Lets the pods of one version get requests again. */
+export async function readmitPods(
+  cluster: ApplicationCluster,
+  name: DeploymentName,
+  hash: string,
+): Promise<void> {
+  await withholdFuturePods(cluster, { ...name, hash }, null);
+  const { next } = await podsByVersion(cluster, { ...name, hash });
+  await setPodsDeregistered(
+    cluster.clients,
+    next.filter(({ isWithdrawn }) => isWithdrawn),
+    null,
+  );
+}
+
+export interface Shift {
+  readonly service: string;
+  /** Absent if there are no old pods to share the traffic with. */
+  readonly split?: TrafficSplit | undefined;
+  /** How many new pods every router must have reached first. Default: all that are ready. */
+  readonly count?: number | undefined;
+}
+
+/** @throws {NotYet} until every router has reached the new pods and applies the split */
+export async function shiftRouters(
+  cluster: ApplicationCluster,
+  version: Versioned,
+  { service, split, count }: Shift,
+): Promise<void> {
+  const [{ next }, routing] = await Promise.all([
+    podsByVersion(cluster, version),
+    readEffectiveRouting(cluster.access, service),
+  ]);
+  const registered = next.filter(({ ip, number }) =>
+    registeredAddressMatchesPodIp(ip, routing.hosts.get(number)),
+  );
+  const wanted = count ?? next.filter(isEndpoint).length;
+  if (registered.length < wanted)
+    throw new NotYet(
+      `waiting until ${wanted} new pods of ${service} are registered (currently ${registered.length})`,
+      DELAY_MS,
+    );
+  if (routing.unreached !== undefined) throw new NotYet(routing.unreached, DELAY_MS);
+  const late = outdatedRouters(routing);
+  if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
+  requireReached(
+    routing,
+    registered.map(({ number }) => number),
+    wanted,
+  );
+  if (split === undefined) return;
+  await advanceSplit(cluster.access, service, split);
+  await requireApplied(cluster.access, service, split);
+}
+
+/** Takes the old pods out of the Services that select them. Returns their numbers. */
+export async function withholdOldPods(
+  cluster: ApplicationCluster,
+  version: Versioned,
+  operation: string,
+): Promise<number[]> {
+  const [{ old }, services] = await Promise.all([
+    podsByVersion(cluster, version),
+    cluster.list({ apiVersion: 'v1', kind: 'Service', namespace: version.namespace }),
+  ]);
+  const selectors = services
+    .map((one) => Object.entries(valueAt(one, 'spec.selector') ?? {}))
+    .filter(({ length }) => length > 0);
+  const isSelected = ({ labels }: InstancePod): boolean =>
+    selectors.some((selector) => selector.every(([key, value]) => labels[key] === value));
+  // Pods that no Service selects stay registered, which makes the way back a single write. `service.retire` needs numbered ones out.
+  const going = old.filter(
+    (pod) => !pod.isWithdrawn && (isSelected(pod) || !(TEMPLATE_HASH_LABEL in pod.labels)),
+  );
+  await setPodsDeregistered(cluster.clients, going, operation);
+  return old.map(({ number }) => number);
+}
+
+/**
+ * Returns all requests to the old versions. A Deployment that has its new template gets the earlier one back.
+ *
+ * @param sequence higher than that of every split that the release has written
+ */
+export async function goBack(
+  cluster: ApplicationCluster,
+  snapshots: Snapshots,
+  {
+    operation,
+    sequence,
+    versions,
+  }: { readonly operation: string; readonly sequence: number; readonly versions: readonly Versioned[] },
+): Promise<void> {
+  const saved = (await snapshots.all()).filter(({ movesTraffic, before }) => movesTraffic && before);
+  const isRolledBack = async (version: Versioned): Promise<boolean> => {
+    const set = await cluster.read(replicaSetRef(version, version.hash));
+    const existed = saved.some(
+      ({ ref }) =>
+        ref.kind === 'Deployment' && ref.name === version.name && ref.namespace === version.namespace,
+    );
+    return existed && !(set && isTrial(set));
+  };
+  const instant = (
+    await pMap(
+      versions,
+      async (version) => {
+        // The few old pods of a Deployment that Kubernetes is rolling back could not bear all requests.
+        const percent = (await isRolledBack(version)) ? undefined : 0;
+        await changeTrafficSplit(cluster.access, version.service, (stored) =>
+          stored?.operation === operation && stored.sequence < sequence
+            ? { operation, sequence, percent, first: blockOfTemplate(version.hash), before: stored.before }
+            : stored,
+        );
+        const { old } = await podsByVersion(cluster, version);
+        await setPodsDeregistered(
+          cluster.clients,
+          old.filter(({ withdrawnBy }) => withdrawnBy === operation),
+          null,
+        );
+        return percent === 0 ? [version] : [];
+      },
+      CONCURRENT_REQUESTS,
+    )
+  ).flat();
+  for (const one of saved.filter(({ ref }) => ref.kind === 'Deployment')) await snapshots.restore(one);
+  const withheld = await pMap(instant, (version) => podsToWithhold(cluster, version), CONCURRENT_REQUESTS);
+  for (const one of saved.filter(({ ref }) => ref.kind !== 'Deployment')) await snapshots.restore(one);
+  for (const [at, version] of instant.entries()) {
+    const pods = withheld[at];
+    if (pods === undefined) continue;
+    await withholdFuturePods(cluster, version, operation);
+    await setPodsDeregistered(cluster.clients, pods, operation);
+  }
+}
+
+/** Returns `undefined` if no old pod can serve. @throws {NotYet} until one is back in its Services */
+async function podsToWithhold(
+  cluster: ApplicationCluster,
+  version: Versioned,
+): Promise<InstancePod[] | undefined> {
+  const { next, old } = await podsByVersion(cluster, version);
+  if (!old.some(serves)) return undefined;
+  if (!old.some(isEndpoint))
+    throw new NotYet(`waiting until an old pod of "${version.service}" is ready`, DELAY_MS);
+  return next.filter(({ isWithdrawn }) => !isWithdrawn);
+}

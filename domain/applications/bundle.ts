@@ -1,0 +1,77 @@
+/** The objects of an application, as they are sealed in the zone store and delivered to a border. */
+import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { mapAt } from './references.ts';
+
+export interface BundledObject {
+  readonly content: KubernetesObject;
+  /** Means nothing for a cluster-scoped kind. */
+  readonly namespace: string;
+  /** Keyed if the object may be secret. */
+  readonly digest: string;
+  /** `deployment`: that of a service. `copy`: the version of a ConfigMap or Secret that its pods read. */
+  readonly role?: 'deployment' | 'copy' | undefined;
+}
+
+export interface PackedBundle {
+  /** The `BundledObject`s in the order in which they are applied, as gzipped JSON in Base64. */
+  readonly packed: string;
+  /** Keeps the bundle's digest from confirming a guessed Secret. */
+  readonly salt?: string | undefined;
+}
+
+/** Applies the objects of all applications. */
+export const FIELD_MANAGER = 'zonewright-services';
+
+/** Set to "false" on a ConfigMap or Secret that pods are to read directly, or on a Deployment for all that it reads. */
+export const VERSIONED_COPY_ANNOTATION = 'zonewright.dev/versioned-copy';
+
+/** Applied in this order, before the workloads. */
+const APPLIED_FIRST = [
+  'Namespace',
+  'CustomResourceDefinition',
+  'PriorityClass',
+  'ServiceAccount',
+  'Secret',
+  'ConfigMap',
+  'PersistentVolume',
+  'PersistentVolumeClaim',
+  'ClusterRole',
+  'Role',
+  'ClusterRoleBinding',
+  'RoleBinding',
+  'Service',
+];
+
+/** Objects of the same rank do not depend on each other. */
+export const applyRank = ({ kind }: Pick<KubernetesObject, 'kind'>): number =>
+  APPLIED_FIRST.includes(kind) ? APPLIED_FIRST.indexOf(kind) : APPLIED_FIRST.length;
+
+/** The other kinds may need a running pod of the application, such as that of its admission webhook. */
+export const isAppliedBeforePods = ({ kind }: Pick<KubernetesObject, 'kind'>): boolean =>
+  APPLIED_FIRST.includes(kind);
+
+export const isConfiguration = ({ apiVersion, kind }: KubernetesObject): boolean =>
+  apiVersion === 'v1' && ['ConfigMap', 'Secret'].includes(kind);
+
+/** A ConfigMap or Secret without data is filled at run time, by the application or a controller. */
+export const hasFixedData = (object: KubernetesObject): boolean =>
+  object['type'] !== 'kubernetes.io/service-account-token' &&
+  Object.values({ ...mapAt(object, 'data'), ...mapAt(object, 'binaryData') }).some((value) => value !== '');
+
+export const isFilledAtRunTime = (object: KubernetesObject): boolean =>
+  isConfiguration(object) && !hasFixedData(object);
+
+export const isBuiltIn = ({ apiVersion }: KubernetesObject): boolean =>
+  /^(v1$|(apps|autoscaling|batch|policy|(admissionregistration|apiregistration|(gateway\.)?networking|rbac\.authorization|scheduling)\.k8s\.io)\/)/.test(
+    apiVersion,
+  );
+
+/** True for an object that may hold data, or that Helm would keep too. */
+export const isNeverDeleted = (object: KubernetesObject): boolean =>
+  !isBuiltIn(object) ||
+  /^(Namespace|PersistentVolume(Claim)?|StatefulSet)$/.test(object.kind) ||
+  isFilledAtRunTime(object) ||
+  mapAt(object, 'metadata.annotations')['helm.sh/resource-policy'] === 'keep';
+
+export const isJob = ({ apiVersion, kind }: Pick<KubernetesObject, 'apiVersion' | 'kind'>): boolean =>
+  kind === 'Job' && apiVersion.startsWith('batch/');

@@ -1,0 +1,37 @@
+/** Compares a live object with what it would become. */
+import { differenceText, valueDifferences } from '../services/plan/difference.ts';
+import { printable } from '../text/printable.ts';
+import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { mapAt } from './references.ts';
+
+/** The record of `kubectl apply`, which repeats the whole object, and what controllers and 0.4.0 write. */
+const BOOKKEEPING = [
+  'kubectl.kubernetes.io/last-applied-configuration',
+  'deployment.kubernetes.io/revision',
+  'deprecated.daemonset.template.generation',
+  'zonewright.dev/applied',
+];
+
+function comparable({ status: _status, metadata, ...fields }: KubernetesObject): object {
+  const annotations = Object.entries(mapAt(metadata, 'annotations')).filter(
+    ([key]) => !BOOKKEEPING.includes(key),
+  );
+  return {
+    ...fields,
+    ...(fields.kind === 'Secret' && { data: mapAt(fields, 'data') }),
+    metadata: {
+      labels: mapAt(metadata, 'labels'),
+      annotations: Object.fromEntries(annotations),
+      finalizers: metadata['finalizers'],
+    },
+  };
+}
+
+/** One line for each field that differs. A Secret's fields, and checksums that may be those of a Secret, get no values. */
+export const objectDifferenceLines = (live: KubernetesObject, wanted: KubernetesObject): string[] =>
+  valueDifferences(comparable(live), comparable(wanted)).map((difference) => {
+    const { path, before, after } = difference;
+    const isSecret = live.kind === 'Secret' || /checksum/i.test(path + JSON.stringify([before, after]));
+    if (!isSecret) return differenceText(difference);
+    return `${printable(path)}: ${before === undefined ? 'added' : after === undefined ? 'removed' : 'changed'}`;
+  });

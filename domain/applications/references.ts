@@ -1,0 +1,117 @@
+/** How the objects in manifests refer to each other. */
+import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+
+export const isRecord = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+export const valueAt = (value: unknown, path: string): unknown =>
+  path.split('.').reduce((inner, key) => (isRecord(inner) ? inner[key] : undefined), value);
+
+export const mapAt = (value: unknown, path: string): Record<string, unknown> => {
+  const found = valueAt(value, path);
+  return isRecord(found) ? found : {};
+};
+
+/** The kind that a field of a pod spec names, by the field and its parent. */
+const REFERRED_KINDS: Readonly<Record<string, string>> = {
+  'configMap.name': 'ConfigMap',
+  'configMapKeyRef.name': 'ConfigMap',
+  'configMapRef.name': 'ConfigMap',
+  'secret.name': 'Secret',
+  'secret.secretName': 'Secret',
+  'secretKeyRef.name': 'Secret',
+  'secretRef.name': 'Secret',
+  'persistentVolumeClaim.claimName': 'PersistentVolumeClaim',
+  '.serviceAccountName': 'ServiceAccount',
+};
+
+/** Copies a pod spec, with each name of another object replaced by the result of `rename`. */
+export function mapReferences<T>(value: T, rename: (kind: string, name: string) => string, parent = ''): T {
+  if (Array.isArray(value)) return value.map((item: unknown) => mapReferences(item, rename, parent)) as T;
+  if (!isRecord(value)) return value;
+  const entries = Object.entries(value).map(([key, item]) => {
+    const kind = REFERRED_KINDS[`${parent}.${key}`];
+    return [key, kind && typeof item === 'string' ? rename(kind, item) : mapReferences(item, rename, key)];
+  });
+  return Object.fromEntries(entries) as T;
+}
+
+/** The pod spec of a pod, or of any object with a pod template in the usual place. */
+export const podSpecIn = (object: KubernetesObject): unknown =>
+  [...(object.kind === 'Pod' ? ['spec'] : []), 'spec.template.spec', 'spec.jobTemplate.spec.template.spec']
+    .map((path) => valueAt(object, path))
+    .find((spec) => valueAt(spec, 'containers') !== undefined);
+
+/** The objects that the pods of a workload use, each as its kind and name. */
+export function referencesOf(workload: KubernetesObject): Set<string> {
+  const used = new Set<string>();
+  mapReferences(podSpecIn(workload), (kind, name) => (used.add(`${kind} ${name}`), name));
+  return used;
+}
+
+/** Keeps the objects that the pods of `workload` use. All are in its namespace. */
+export function usedBy<T extends Placed>(workload: KubernetesObject, objects: readonly T[]): T[] {
+  const used = referencesOf(workload);
+  return objects.filter(({ object }) => used.has(`${object.kind} ${object.metadata.name}`));
+}
+
+/** The labels by which a Service or disruption budget selects pods. */
+function selectorOf(object: KubernetesObject): [string, unknown][] {
+  const path = { Service: 'spec.selector', PodDisruptionBudget: 'spec.selector.matchLabels' }[object.kind];
+  return Object.entries(path ? mapAt(object, path) : {});
+}
+
+const podLabelsOf = (workload: KubernetesObject): Record<string, unknown> =>
+  mapAt(workload, 'spec.template.metadata.labels');
+
+/** Whether a Service or disruption budget selects the pods of a workload in its namespace. */
+export function selects(object: KubernetesObject, workload: KubernetesObject): boolean {
+  const [wanted, labels] = [selectorOf(object), podLabelsOf(workload)];
+  return wanted.length > 0 && wanted.every(([key, value]) => labels[key] === value);
+}
+
+const scaleTargetsOf = (object: KubernetesObject): Record<string, unknown>[] =>
+  ['spec.scaleTargetRef', 'spec.targetRef'].map((path) => mapAt(object, path));
+
+/** Whether an autoscaler of any kind names a workload in its namespace as its target. */
+export const targets = (object: KubernetesObject, { kind, metadata }: KubernetesObject): boolean =>
+  scaleTargetsOf(object).some(
+    (target) => target['name'] === metadata.name && (target['kind'] ?? 'Deployment') === kind,
+  );
+
+interface Placed {
+  readonly object: KubernetesObject;
+  readonly namespace: string;
+}
+
+/** Returns a function that finds the workloads which use an object, or which the object selects or scales. */
+export function indexWorkloads<T extends Placed>(objects: readonly T[]): (one: Placed) => T[] {
+  const index = new Map<string, T[]>();
+  for (const one of objects.filter(({ object }) => podSpecIn(object))) {
+    const keys = [
+      ['named', one.object.metadata.name],
+      ...[...referencesOf(one.object)].map((reference) => ['uses', reference]),
+      ...Object.entries(podLabelsOf(one.object)).map((label) => ['labelled', ...label]),
+    ];
+    for (const key of keys.map((parts) => [one.namespace, ...parts].join(' '))) {
+      const workloads = index.get(key) ?? [];
+      workloads.push(one);
+      index.set(key, workloads);
+    }
+  }
+  return ({ object, namespace }) => {
+    const find = (...parts: unknown[]): T[] => index.get([namespace, ...parts].join(' ')) ?? [];
+    // Labels such as "app.kubernetes.io/instance" are on every workload, so start from the rarest.
+    const [labelled = []] = selectorOf(object)
+      .map((label) => find('labelled', ...label))
+      .toSorted((a, b) => a.length - b.length);
+    const named = scaleTargetsOf(object).flatMap(({ name }) => find('named', name));
+    return [
+      ...new Set([
+        ...find('uses', object.kind, object.metadata.name),
+        ...labelled.filter((one) => selects(object, one.object)),
+        ...named.filter((one) => targets(object, one.object)),
+      ]),
+    ];
+  };
+}

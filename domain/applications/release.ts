@@ -1,0 +1,135 @@
+/** What a release asks of a border, and what the border answers when it has compared that with the cluster. */
+import { canonicalJson, sha256Hex } from '../hash.ts';
+import type { ListedObject } from '../resources/service-objects.ts';
+import type { ZoneRules } from '../services/plan/zone-rules.ts';
+import type { PodTemplate } from '../services/spec/deployment.ts';
+import type { CountOrPercentage } from '../services/spec/strategy.ts';
+import type { Generation } from '../services/state/record.ts';
+
+/** In a service's description, says that the border releases applications. */
+export const RELEASES_APPLICATIONS = 'applications';
+
+export interface DeploymentName {
+  readonly service: string;
+  readonly name: string;
+  readonly namespace: string;
+}
+
+/** What a service's spec adds to its Deployment in the bundle. */
+export interface DeploymentTarget extends DeploymentName {
+  readonly version: string;
+  /** By container. */
+  readonly images: Readonly<Record<string, string>>;
+  /** Absent if the manifest leaves the count to others. */
+  readonly replicas?: number | undefined;
+  /** Set if `replicas` counts only for a Deployment that does not exist. */
+  readonly keepsCount?: true | undefined;
+  /** How many pods the service has in the zone that this one replaces. */
+  readonly inheritedCount?: number | undefined;
+  readonly port: number;
+  readonly isPublished: boolean;
+  readonly isStatic: boolean;
+  readonly hasCanary: boolean;
+  readonly maxSurge?: CountOrPercentage | undefined;
+  readonly maxUnavailable?: CountOrPercentage | undefined;
+  /** Only for a revision of 0.4.0, whose bundle has no Deployment. */
+  readonly template?: PodTemplate | undefined;
+}
+
+export interface RemovedDeployment extends DeploymentName {
+  /** The objects that no other Deployment of the application uses. */
+  readonly objects: readonly ListedObject[];
+}
+
+export interface ReleaseRequest {
+  readonly application: string;
+  /** Absent if the release only removes Deployments. */
+  readonly bundle?: string | undefined;
+  /** What is applied: all objects, only the Deployments and their copies, or only what routers need. */
+  readonly scope: 'application' | 'deployments' | 'routing';
+  readonly deployments: readonly DeploymentTarget[];
+  readonly removed: readonly RemovedDeployment[];
+  /** True if the release covers every Deployment of the application, and so may delete what its manifests lack. */
+  readonly isComplete: boolean;
+  /** The objects that 0.4.0 applied for the services that become Deployments now. */
+  readonly formerObjects: readonly ListedObject[];
+  readonly restart: boolean;
+  readonly isRollback: boolean;
+  readonly rules: ZoneRules;
+}
+
+export interface ObjectChange {
+  /** The object's place in the bundle. */
+  readonly index: number;
+  readonly action: 'create' | 'update' | 'replace';
+  readonly label: string;
+  /** Of the object to replace. */
+  readonly uid?: string;
+  /** One line for each field that changes. They never hold a value of a Secret. */
+  readonly lines: readonly string[];
+}
+
+export interface DeploymentChange {
+  readonly service: string;
+  /**
+   * `apply`: the pod template stays. `install`: no pod runs yet. `trial`: the new version runs beside the Deployment
+   * first. `kubernetes`: the Deployment gets the new template at once.
+   */
+  readonly method: 'none' | 'apply' | 'install' | 'trial' | 'kubernetes';
+  /** Why there is no trial. */
+  readonly reason?: string | undefined;
+  readonly lines: readonly string[];
+  /** The `pod-template-hash` of the wanted version. */
+  readonly hash: string;
+  readonly count: number;
+  readonly formerCount: number;
+  readonly trialSize: number;
+  /** The StatefulSets that the Deployment replaces. */
+  readonly numbered: readonly Generation[];
+}
+
+export interface HookPhase {
+  /** Such as `pre-upgrade`. */
+  readonly event: string;
+  readonly labels: readonly string[];
+  readonly stages: number;
+}
+
+export interface LivePlan {
+  /** What the API server or the zone's rules refuse, by `objectKey`. */
+  readonly refusals: readonly { readonly key: string; readonly label: string; readonly reason: string }[];
+  readonly changes: readonly ObjectChange[];
+  readonly deployments: readonly DeploymentChange[];
+  readonly hooks: { readonly before: HookPhase; readonly after: HookPhase };
+  readonly deletions: readonly ListedObject[];
+  /** The objects that have left the manifests, but stay because they may hold data. */
+  readonly kept: readonly string[];
+  /** True if an earlier release was kept or terminated. */
+  readonly isUnfinished: boolean;
+  readonly notes: readonly string[];
+  /** Covers all that is changed, but not the numbers of pods, which an autoscaler may change at any time. */
+  readonly digest: string;
+}
+
+/** A release that has been approved. */
+export interface Release extends ReleaseRequest {
+  readonly operation: string;
+  readonly startedAt: string;
+  readonly live: Pick<LivePlan, 'changes' | 'deployments' | 'deletions' | 'isUnfinished'>;
+}
+
+export const changesCluster = ({ changes, deployments, hooks, deletions, isUnfinished }: LivePlan): boolean =>
+  isUnfinished ||
+  changes.length + deletions.length + hooks.before.stages + hooks.after.stages > 0 ||
+  deployments.some(({ method }) => method !== 'none');
+
+export const startsNewPods = ({ method }: DeploymentChange): boolean =>
+  method !== 'none' && method !== 'apply';
+
+/** The hash that a user approves. It is the plan's own unless the plan releases an application. */
+export const hashWithLivePlans = (hash: string, lives: readonly Pick<LivePlan, 'digest'>[]): string =>
+  lives.length === 0 ? hash : sha256Hex(canonicalJson([hash, lives.map(({ digest }) => digest)]));
+
+/** A plan must not replace the bundle of a running release, so a border receives them under different names. */
+export const deliveryName = (application: string, purpose: 'plan' | 'release'): string =>
+  `${purpose}_${application}`;

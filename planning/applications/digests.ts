@@ -1,0 +1,49 @@
+import { createHmac, hash } from 'node:crypto';
+import { stringifyExactJson } from '../../domain/input/exact-json.ts';
+import type { PodTemplate } from '../../domain/services/spec/deployment.ts';
+import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
+
+/** Digests of Secrets are made with a random key, so that they cannot confirm a guessed password. */
+export class Digests {
+  readonly #key: string | undefined;
+
+  /** @param key `undefined` for manifests without Secrets, and for those that are only checked */
+  constructor(key: string | undefined) {
+    this.#key = key;
+  }
+
+  keyed(value: unknown): string {
+    return createHmac('sha256', this.#key ?? '')
+      .update(stringifyExactJson(value))
+      .digest('hex');
+  }
+
+  salt(value: unknown): string | undefined {
+    return this.#key && this.keyed(value);
+  }
+
+  of(object: KubernetesObject): string {
+    const text = stringifyExactJson(object);
+    // A workload may have the checksum of a Secret.
+    return (
+      object.kind === 'Secret' || /checksum/i.test(text) ? this.keyed(object) : hash('sha256', text)
+    ).slice(0, 12);
+  }
+
+  /** Each version of the pods reads a copy of its own, so a new configuration never reaches the old ones. */
+  copyOf({ apiVersion, kind, metadata, type, data, binaryData }: KubernetesObject): KubernetesObject {
+    const content = { apiVersion, kind, type, data, binaryData };
+    const digest = kind === 'Secret' ? this.keyed(content) : hash('sha256', stringifyExactJson(content));
+    return { ...content, metadata: { name: `${metadata.name.slice(0, 240)}-${digest.slice(0, 10)}` } };
+  }
+
+  /** Charts annotate pods with the plain hash of a Secret. */
+  withKeyedChecksums(metadata: PodTemplate['metadata']): PodTemplate['metadata'] {
+    if (this.#key === undefined || metadata.annotations === undefined) return metadata;
+    const entries = Object.entries(metadata.annotations).map(([key, value]): [string, string] => [
+      key,
+      /checksum/i.test(key) ? this.keyed(value) : value,
+    ]);
+    return { ...metadata, annotations: Object.fromEntries(entries) };
+  }
+}

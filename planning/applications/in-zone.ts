@@ -1,0 +1,168 @@
+/** Reads a user's file for one zone, in which its Deployments may already have a service and an application. */
+import { withAws } from '../../connections/aws.ts';
+import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { serviceName } from '../../domain/discovery/values.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { applicationOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
+import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
+import type { UserDocument } from '../input/yaml-file.ts';
+import { PendingBundles } from '../secrets/bundles.ts';
+import { openServices } from '../services/read-services.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { listManifestsToFindZone } from '../zones/manifests.ts';
+import { findMachineReleaseVersions } from '../zones/releases.ts';
+import { readZoneState } from '../zones/zone-state.ts';
+import { serviceNameFor } from './services.ts';
+
+export interface FileInZone {
+  readonly zoneState: ZoneState;
+  readonly services: ServicesSpec;
+  readonly bundles: PendingBundles;
+  /** Set for manifests, which concern only these services: their own, and the others of their application. */
+  readonly concerns?: readonly string[] | undefined;
+}
+
+interface ReadOptions {
+  readonly zone?: string | undefined;
+  readonly namespace?: string | undefined;
+  readonly application?: string | undefined;
+}
+
+/** @throws {InvalidInput} if the file is invalid. It is validated before the zone is read. */
+export async function readFileInZone(
+  sources: RequestDependencies,
+  file: UserDocument,
+  type: 'ApplyServices' | 'RollingServiceUpdate',
+  { zone, namespace, application }: ReadOptions,
+): Promise<FileInZone> {
+  if (application !== undefined) parse(serviceName, application, '--application');
+  const [{ read, holdsManifests }, bundles] = [await openServices(file), new PendingBundles(sources)];
+  const written = await read({ bundles, namespace });
+  if (application !== undefined && !holdsManifests)
+    throw new ClientError('usage', `Cannot use --application "${application}" with a services file`, {
+      expectation: 'Kubernetes manifests',
+    });
+  const zoneState = await readZoneState(sources.context, zone, type);
+  if (!Object.values(written).some(applicationOf)) return { zoneState, services: written, bundles };
+  if (!(await runsApplications(sources, zoneState))) {
+    const older = new PendingBundles(sources);
+    const services = await withWarningsSentTo(
+      () => undefined,
+      () => read({ bundles: older, namespace, asStatefulSets: true }),
+    );
+    return {
+      zoneState,
+      services,
+      bundles: older,
+      concerns: holdsManifests ? Object.keys(services) : undefined,
+    };
+  }
+  const services = withApplications(
+    holdsManifests ? withServiceNames(written, zoneState) : written,
+    zoneState,
+    application,
+  );
+  const [name] = Object.values(services).map(applicationOf);
+  const others = Object.entries(zoneState.recorded).flatMap(([service, { spec }]) =>
+    applicationOf(spec) === name ? service : [],
+  );
+  return {
+    zoneState,
+    services,
+    bundles,
+    concerns: holdsManifests ? [...new Set([...Object.keys(services), ...others])] : undefined,
+  };
+}
+
+/** The release that each machine of a zone runs. */
+export const machineReleasesOf = (
+  { context }: RequestDependencies,
+  zone: string,
+): Promise<MachineZonewrightVersion[]> =>
+  withAws(context, async (aws) => {
+    const manifest = (await listManifestsToFindZone(aws, context.store.bucket, zone)).find(
+      (one) => one.zone === zone,
+    );
+    return manifest ? findMachineReleaseVersions(aws, manifest) : [];
+  });
+
+/** Borders and worker nodes route to a Deployment's pods since 0.5.0. Directors let borders read ReplicaSets since 0.4.0. */
+async function runsApplications(
+  sources: RequestDependencies,
+  { zone, recorded }: ZoneState,
+): Promise<boolean> {
+  if (Object.values(recorded).some(({ spec }) => applicationOf(spec))) return true;
+  const machines = await machineReleasesOf(sources, zone);
+  return !machines.some(({ machine, release }) =>
+    isOlderRelease(release, machine.startsWith('director') ? '0.4.0' : '0.5.0'),
+  );
+}
+
+const placeOf = ({ namespace, name }: Pick<ServiceDeployment, 'namespace' | 'name'>): string =>
+  `${namespace}/${name}`;
+
+/** A Deployment keeps its service. A new one gets its namespace added to its name if another namespace has that. */
+export function withServiceNames(
+  services: ServicesSpec,
+  { recorded }: Pick<ZoneState, 'recorded'>,
+): ServicesSpec {
+  const known = new Map(
+    Object.entries(recorded).flatMap(([service, { spec }]) =>
+      spec.from ? [[placeOf(spec.from), service]] : [],
+    ),
+  );
+  const entries = Object.entries(services).map(([written, spec]) => {
+    const { name = '', namespace = '' } = spec.from ?? {};
+    const isFree = (service: string): boolean => {
+      if (service !== written && Object.hasOwn(services, service)) return false;
+      const other = Object.hasOwn(recorded, service) ? recorded[service]?.spec : undefined;
+      return other === undefined || (other.from === undefined && namespace === SERVICES_NAMESPACE);
+    };
+    const service =
+      known.get(placeOf({ namespace, name })) ?? serviceNameFor({ name, namespace }, isFree, written);
+    return [service, spec] as const;
+  });
+  return Object.fromEntries(entries);
+}
+
+/** The services of one bundle join the application that has one of them. A new application gets a name that is free. */
+export function withApplications(
+  services: ServicesSpec,
+  { recorded }: Pick<ZoneState, 'recorded'>,
+  named?: string,
+): ServicesSpec {
+  const taken = new Set(Object.values(recorded).map(({ spec }) => applicationOf(spec)));
+  const result = { ...services };
+  const released = Object.entries(services).filter(([, spec]) => applicationOf(spec));
+  for (const group of Map.groupBy(released, ([, { from }]) => from?.bundle).values()) {
+    const names = group.map(([service]) => service).toSorted();
+    const current = names
+      .map((service) => applicationOf(recorded[service]?.spec))
+      .find((name) => name !== undefined);
+    if (named !== undefined && current !== undefined && named !== current)
+      throw new ClientError(
+        'usage',
+        `Cannot apply the manifests as "${named}": their Deployments belong to application "${current}"`,
+        {
+          expectation: `--application ${current}, or no --application`,
+        },
+      );
+    const proposed = applicationOf(group[0]?.[1]) ?? '';
+    const application =
+      named ??
+      current ??
+      serviceNameFor(
+        { name: proposed, namespace: group[0]?.[1].from?.namespace ?? '' },
+        (name) => !taken.has(name),
+      );
+    taken.add(application);
+    for (const [service, spec] of group)
+      if (spec.from) result[service] = { ...spec, from: { ...spec.from, application } };
+  }
+  return result;
+}

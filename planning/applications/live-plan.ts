@@ -1,0 +1,108 @@
+/** Has a zone compare applications with its cluster, so that their plans show what will really change. */
+import { WorkflowFailedError } from '@temporalio/client';
+import { ClientError } from '../../connections/errors.ts';
+import { formatReleasePlan } from '../../domain/applications/plan-text.ts';
+import { changesRecord, type ReleasePlan } from '../../domain/applications/plan.ts';
+import { changesCluster, hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { printableMessage } from '../../domain/text/printable.ts';
+import type { PendingBundles } from '../secrets/bundles.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { runQueryWorkflow } from '../zones/inspect.ts';
+
+export interface ComparedRelease {
+  readonly plan: ReleasePlan;
+  /** Absent if the zone could not be asked. */
+  readonly live: LivePlan | undefined;
+}
+
+export interface ComparedReleases {
+  readonly releases: readonly ComparedRelease[];
+  readonly lines: readonly string[];
+  /** The hash to approve. */
+  readonly hash: string;
+  readonly hasChanges: boolean;
+  /** The applications that the operation must lock; absent if there are none. */
+  readonly applications: string[] | undefined;
+}
+
+const TIMEOUT_MS = 6 * MINUTE;
+
+/**
+ * @param bundles those of the user's file. They are sealed and uploaded first, because the border needs their contents.
+ * @throws {ClientError} if the API server or the zone's rules refuse an object
+ */
+export async function compareWithZone(
+  sources: RequestDependencies,
+  { releases: plans = [], hash }: { readonly releases?: readonly ReleasePlan[]; readonly hash: string },
+  bundles?: PendingBundles,
+): Promise<ComparedReleases> {
+  const denied = plans.length === 0 ? undefined : await uploadUnlessDenied(bundles);
+  const releases: ComparedRelease[] = [];
+  for (const plan of plans)
+    releases.push({ plan, live: denied === undefined ? await ask(sources, plan, bundles) : undefined });
+  const isChanged = ({ plan, live }: ComparedRelease): boolean =>
+    live === undefined || changesCluster(live) || changesRecord(plan);
+  const lines = releases.flatMap((one) => {
+    const { plan, live } = one;
+    const why = denied ?? `${plan.zone}, or the "pki" Temporal worker, is not responding`;
+    if (live === undefined)
+      return [
+        ...formatReleasePlan(plan, live),
+        `note: this plan has not been compared with the cluster, and cannot be applied: ${why}`,
+      ];
+    if (isChanged(one)) return formatReleasePlan(plan, live);
+    return [
+      `unchanged: ${plan.services.map(({ service }) => service).join(', ')}`,
+      ...live.notes.map((note) => `note: ${note}`),
+    ];
+  });
+  return {
+    releases,
+    lines,
+    hash: hashWithLivePlans(
+      hash,
+      releases.flatMap(({ live }) => live ?? []),
+    ),
+    hasChanges: releases.some(isChanged),
+    applications:
+      plans.length === 0 ? undefined : [...new Set(plans.map(({ request }) => request.application))],
+  };
+}
+
+/** A user who may only read the zone store still gets a plan. Returns the reason if the upload was denied. */
+async function uploadUnlessDenied(bundles: PendingBundles | undefined): Promise<string | undefined> {
+  try {
+    await bundles?.upload();
+    return undefined;
+  } catch (error) {
+    if (!/AccessDenied|not authorized|Access Denied/.test(`${(error as Error).name} ${reasonOf(error)}`))
+      throw error;
+    return 'you may not write the manifests to the zone store';
+  }
+}
+
+async function ask(
+  sources: RequestDependencies,
+  { zone, request }: ReleasePlan,
+  bundles: PendingBundles | undefined,
+): Promise<LivePlan | undefined> {
+  const live = await runQueryWorkflow<LivePlan>(
+    await sources.temporal(),
+    'LookAtApplication',
+    { zone, request },
+    TIMEOUT_MS,
+  ).catch((error: unknown) => {
+    if (!(error instanceof WorkflowFailedError)) throw error;
+    throw new ClientError('refused', reasonOf(error.cause), { cause: error });
+  });
+  if (live === undefined || live.refusals.length === 0) return live;
+  const reasons = live.refusals.map(
+    ({ key, label, reason }) => `\n  ${bundles?.originOf(key) ?? label}: ${printableMessage(reason)}`,
+  );
+  throw new ClientError(
+    'usage',
+    `${zone} refuses the manifests of "${request.application}":${reasons.join('')}`,
+  );
+}

@@ -1,0 +1,35 @@
+import { isEqualJson } from '../../domain/hash.ts';
+import { committedSpecOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { applicationOf } from '../../domain/services/spec/deployment.ts';
+import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
+import type { Revision } from '../../domain/services/state/revisions.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { readRevisions } from '../services/revisions.ts';
+
+/**
+ * A rollback to other manifests takes the whole application back. Returns the specs that its other services had then.
+ *
+ * @param revision `undefined` for the way back from a release that was not committed
+ */
+export async function othersAtRevision(
+  context: ZonewrightContext,
+  state: ZoneState,
+  service: string,
+  revision: Revision | undefined,
+): Promise<ServicesSpec> {
+  const current = state.recorded[service]?.spec;
+  const application = applicationOf(current);
+  if (application === undefined || revision?.spec.from?.bundle === current?.from?.bundle) return {};
+  if (revision && revision.spec.from === undefined) return {};
+  const others: ServicesSpec = {};
+  for (const [other, { spec, committed }] of Object.entries(state.recorded)) {
+    if (other === service || applicationOf(spec) !== application) continue;
+    const earlier = revision
+      ? (await readRevisions(context, state, other)).findLast(
+          ({ at, operation }) => at <= revision.at || operation === revision.operation,
+        )?.spec
+      : committed && committedSpecOf(state, other);
+    if (earlier?.from && (committed || !isEqualJson(earlier, spec))) others[other] = earlier;
+  }
+  return others;
+}

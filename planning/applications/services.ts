@@ -1,0 +1,172 @@
+/** Turns Kubernetes manifests into services, as a services file would define them. */
+import { dirname, normalize } from 'node:path';
+import { printWarning } from '../../connections/deprecation.ts';
+import { InvalidInput, validateAll } from '../../domain/errors.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICE_NAME_PATTERN } from '../../domain/services/spec/attributes.ts';
+import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
+import { readKubernetesManifests, type ObjectWithOrigin } from '../zones/manifest-files.ts';
+import { Application, type ServiceFromManifests } from '../compat/stateful-set-manifests/application.ts';
+import { applicationObjects, isDeployment, labelOf, type ManifestObject } from './read.ts';
+import { mapAt } from '../../domain/applications/references.ts';
+import { assertWellFormed, readDeployment } from './checks.ts';
+import { bundleApplication } from './application.ts';
+import { Digests } from './digests.ts';
+import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+
+export interface ManifestOptions {
+  /** For objects that name none. */
+  readonly namespace?: string | undefined;
+  /** Without it, manifests can be checked, but not applied. */
+  readonly bundles?: {
+    digestKey(): Promise<string>;
+    add(digest: string, text: string, objects: readonly ManifestObject[]): void;
+  };
+  /** For a zone with an older image, whose services cannot be Deployments. */
+  readonly asStatefulSets?: boolean;
+}
+
+type Written = Record<string, Record<string, unknown>>;
+
+/** The first name that is valid and free: the preferred one, the Deployment's with its namespace, or one with a hash. */
+export function serviceNameFor(
+  { name, namespace }: { readonly name: string; readonly namespace: string },
+  isFree: (service: string) => boolean,
+  preferred: string = name,
+): string {
+  const shortened = `${name.replaceAll('.', '-').replace(/^\d/, 'd$&').slice(0, 33)}-${sha256Hex(`${namespace}/${name}`).slice(0, 6)}`;
+  return (
+    [preferred, `${name}-${namespace}`].find(
+      (one) => SERVICE_NAME_PATTERN.test(one) && one !== 'constructor' && isFree(one),
+    ) ?? shortened
+  );
+}
+
+/** One service for each Deployment, with its name if possible. */
+export async function servicesInManifests(
+  found: readonly ObjectWithOrigin[],
+  file: string,
+  options: ManifestOptions,
+): Promise<Written> {
+  const objects = applicationObjects(found, options.namespace ?? SERVICES_NAMESPACE);
+  const services = new Map<string, ManifestObject>();
+  for (const one of objects.filter(isDeployment)) {
+    const place = { name: one.object.metadata.name, namespace: one.namespace };
+    services.set(
+      serviceNameFor(place, (name) => !services.has(name)),
+      one,
+    );
+  }
+  if (services.size === 0)
+    throw new InvalidInput(file, [
+      { path: 'file', value: file, expected: 'manifests with a Deployment of apps/v1' },
+    ]);
+  return complete({}, objects, services, file, options);
+}
+
+/** Replaces each path in `from` of a services file by what it names. */
+export async function resolveManifestPaths(
+  written: unknown,
+  file: string,
+  options: ManifestOptions,
+): Promise<void> {
+  const services = mapAt({ written }, 'written') as Written;
+  const names = Object.keys(services).filter((name) => typeof services[name]?.['from'] === 'string');
+  for (const [path, users] of Map.groupBy(names, (name) => normalize(String(services[name]?.['from'])))) {
+    const objects = applicationObjects(
+      await readKubernetesManifests(path, dirname(file)),
+      options.namespace ?? SERVICES_NAMESPACE,
+    );
+    const deployments = objects.filter(isDeployment);
+    const chosen = new Map(
+      users.map((service) => {
+        const named = deployments.filter(({ object }) => `-${object.metadata.name}`.endsWith(`-${service}`));
+        const exact = named.filter(({ object }) => object.metadata.name === service);
+        const [one] =
+          [exact, named, users.length === 1 ? deployments : []].find(({ length }) => length === 1) ?? [];
+        if (one) return [service, one];
+        const has = deployments.map(({ object }) => object.metadata.name).join(', ') || 'none';
+        const expected = `manifests with one Deployment of apps/v1, or with one whose name ends in "${service}"; they have ${has}`;
+        throw new InvalidInput(file, [{ path: `${service}.from`, value: path, expected }]);
+      }),
+    );
+    const taken = new Set(chosen.values());
+    for (const one of deployments.filter((other) => !taken.has(other)))
+      printWarning(`note: ${labelOf(one)} is applied as it is, because no service names it`);
+    await complete(services, objects, chosen, file, options, true);
+  }
+}
+
+/** Adds to each service what its Deployment says. The service's own keys take precedence. */
+async function complete(
+  written: Written,
+  objects: readonly ManifestObject[],
+  services: ReadonlyMap<string, ManifestObject>,
+  file: string,
+  { bundles, asStatefulSets }: ManifestOptions,
+  isInServicesFile = false,
+): Promise<Written> {
+  assertWellFormed(objects);
+  await validateAll(
+    file,
+    [...services.values()].map((deployment) => () => void readDeployment(deployment)),
+  );
+  const digests = new Digests(
+    objects.some(({ object }) => object.kind === 'Secret') ? await bundles?.digestKey() : undefined,
+  );
+  const serviceOf = asStatefulSets
+    ? statefulSetServices(objects, services, digests)
+    : deploymentServices(objects, services, digests);
+  await validateAll(
+    file,
+    [...services].map(([service, deployment]) => () => {
+      const { from, bundle, replicas, strategy } = serviceOf(service, deployment);
+      const given = written[service] ?? {};
+      const [autoscaler, value] = [autoscalerOf(from), given['num_instances']];
+      if (autoscaler && value !== undefined)
+        throw new InvalidInput(file, [
+          {
+            path: `${service}.num_instances`,
+            value,
+            expected: `no value: HorizontalPodAutoscaler "${autoscaler.name}" sets it`,
+          },
+        ]);
+      bundles?.add(from.bundle, bundle, objects);
+      const merged = Object.keys(strategy).length > 0 && {
+        strategy: { ...strategy, ...(given['strategy'] as object) },
+      };
+      const own = from.application && {
+        ...(typeof value === 'number' && { replicas: value }),
+        ...(isInServicesFile && { isInServicesFile }),
+      };
+      written[service] = { num_instances: replicas, ...given, ...merged, from: { ...from, ...own } };
+    }),
+  );
+  return written;
+}
+
+type ServiceOf = (service: string, deployment: ManifestObject) => ServiceFromManifests;
+type Deployments = ReadonlyMap<string, ManifestObject>;
+
+function deploymentServices(
+  objects: readonly ManifestObject[],
+  services: Deployments,
+  digests: Digests,
+): ServiceOf {
+  const { text, deployments } = bundleApplication(objects, services, digests);
+  return (service) => {
+    const from = deployments.get(service) as ServiceDeployment;
+    // `from.replicas` is what counts. This number only has to be valid for a service.
+    return { from, bundle: text, replicas: Math.min(MAX_INSTANCES, from.replicas || 1), strategy: {} };
+  };
+}
+
+function statefulSetServices(
+  objects: readonly ManifestObject[],
+  services: Deployments,
+  digests: Digests,
+): ServiceOf {
+  const application = new Application(objects, services, digests);
+  return (_service, deployment) => application.serviceOf(deployment);
+}

@@ -1,0 +1,228 @@
+/**
+ * Releases an application as a whole, for ApplyServices and RollingServiceUpdate.
+ *
+ * 1. Have the border compare the manifests with the cluster. The user's approval covers the result.
+ * 2. Open the release. Undo: put back every object that it has changed, and delete its trials.
+ * 3. Run the hooks that come first, such as a migration. No undo.
+ * 4. Start, try and hand over the new versions of all Deployments (`Rollout`).
+ * 5. Commit point: delete what the manifests no longer have, and record the revision of each service.
+ */
+import { ApplicationFailure } from '@temporalio/workflow';
+import { changesRecord, type ReleasePlan } from '../../../domain/applications/plan.ts';
+import {
+  changesCluster,
+  RELEASES_APPLICATIONS,
+  startsNewPods,
+  type LivePlan,
+  type Release,
+} from '../../../domain/applications/release.ts';
+import { DEFAULT_DRAIN_SECONDS } from '../../../domain/discovery/values.ts';
+import { MINUTE } from '../../../domain/durations.ts';
+import type { PlannedStep } from '../../../domain/plan.ts';
+import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
+import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
+import { readRecordedServices } from '../../manifest/services.ts';
+import { scheduleMutation } from '../../runtime/activities.ts';
+import type { Operation } from '../../runtime/operation.ts';
+import { pollingOptions } from '../../runtime/retries.ts';
+import { applyPlan } from '../../runtime/steps.ts';
+import type { RollResult } from '../roll.ts';
+import { serviceWaitOptions, stepDeadlineMs, waitUntilPodsDrained } from '../waits.ts';
+import { ReleaseRecorder, podsOf } from './record.ts';
+import { Rollout } from './rollout.ts';
+import { releaseWaitOptions } from './waits.ts';
+
+export interface ServiceResult {
+  /** `rolled` if its pods were replaced or started. */
+  readonly kind: 'rolled' | 'adjusted' | 'unchanged';
+  readonly result: RollResult;
+}
+
+/** Changes nothing in the cluster, and so needs no approval. */
+export async function compareWithCluster(
+  operation: Operation,
+  { zone, request, options }: ReleasePlan,
+): Promise<LivePlan> {
+  const { application, bundle, deployments, removed } = request;
+  if (operation.input.applications?.includes(application) === false)
+    throw ApplicationFailure.nonRetryable(
+      `Cannot release ${application}: the operation has not locked it; review the plan again`,
+      'Conflict',
+    );
+  const { service = '' } = deployments[0] ?? removed[0] ?? {};
+  const { known } = await operation.read['service.look']({ service }, `describing ${service}`, zone);
+  if (!known?.includes(RELEASES_APPLICATIONS))
+    throw ApplicationFailure.nonRetryable(
+      `Cannot release ${application}: the machines of ${zone} have an older image. Run "${zoneMigrationCommandLine(zone)}" first`,
+      'Conflict',
+    );
+  const summary = `delivering the manifests of ${application}`;
+  if (bundle !== undefined)
+    await scheduleMutation['manifests.deliver'](
+      { zone, service: application, purpose: 'plan', wanted: bundle },
+      operation,
+      {
+        ...pollingOptions(options.giveUpSeconds * 1_000),
+        summary,
+      },
+    );
+  const live = await operation.waitOrThrow['application.plan'](
+    { request, operation: operation.id },
+    {
+      what: `the API server to compare ${application} with the cluster`,
+      zone,
+      attemptMs: 10 * MINUTE,
+      giveUpMs: 10 * MINUTE,
+    },
+  );
+  if (live.refusals.length === 0) return live;
+  const reasons = live.refusals.map(({ label, reason }) => `${label}: ${reason}`).join('; ');
+  throw ApplicationFailure.nonRetryable(
+    `Cannot apply the manifests of "${application}": ${reasons}`,
+    'InvalidInput',
+  );
+}
+
+export async function releaseApplication(
+  operation: Operation,
+  plan: ReleasePlan,
+  live: LivePlan,
+  bucket: string,
+): Promise<ServiceResult[]> {
+  const { zone, request, services, options } = plan;
+  if (!changesCluster(live) && !changesRecord(plan)) return resultOf(plan, live, {});
+  const release: Release = { ...request, live, operation: operation.id, startedAt: new Date().toISOString() };
+  const names = [
+    ...services.map(({ service }) => service),
+    ...request.removed.map(({ service }) => service),
+    ...plan.superseded,
+  ];
+  const recorded = await readRecordedServices(operation, { bucket, zone }, names);
+  const recorder = new ReleaseRecorder(operation, { bucket, zone }, plan, live, recorded);
+  const drainSeconds = Math.max(0, ...services.map(({ spec }) => spec.drain_seconds));
+  operation.stepGiveUpMs = stepDeadlineMs({ options, spec: { drain_seconds: drainSeconds } });
+  if (request.bundle !== undefined) {
+    const { zone: _onBorder, ...wait } = releaseWaitOptions(
+      plan,
+      `a "pki" Temporal worker to deliver the manifests of ${request.application}`,
+    );
+    await operation.waitFor['manifests.deliver'](
+      { zone, service: request.application, purpose: 'release', wanted: request.bundle },
+      wait,
+    );
+  }
+  const rollout = new Rollout(operation, plan, live, release);
+  const rollsBack = services.some(({ spec }) => spec.strategy?.on_failure === 'roll-back');
+  await operation.withFailurePolicy(rollsBack ? 'roll-back' : undefined, async () => {
+    await applyPlan(operation, rollout.guard.splitSteps());
+    await applyPlan(operation, [releaseStep(plan, live)]);
+    await recorder.begin();
+    if (services.length > 0) await rollout.run();
+  });
+  await operation.passCommitPoint(`${request.application} is released`, async () => {
+    for (const { service } of request.removed)
+      await deregisterService(
+        operation,
+        plan,
+        service,
+        recorded[service]?.spec.drain_seconds ?? DEFAULT_DRAIN_SECONDS,
+      );
+    await stopNumberedInstances(operation, plan, live);
+    await operation.asStep(`settle ${request.application}`, () =>
+      operation.waitFor['application.settle'](
+        { release },
+        releaseWaitOptions(plan, `the objects that ${request.application} no longer needs to go`),
+      ),
+    );
+    await recorder.finish();
+  });
+  return resultOf(plan, live, rollout.cut);
+}
+
+function releaseStep(
+  { zone, request: { application, deployments } }: ReleasePlan,
+  live: LivePlan,
+): PlannedStep {
+  const hashes = new Map(
+    live.deployments.filter(startsNewPods).map(({ service, hash }) => [service, { hash }]),
+  );
+  return {
+    step: `applications/${application}`,
+    kind: 'application-release',
+    name: `${zone}-${application}`,
+    summary: `opening the release of ${application}`,
+    plan: {
+      application,
+      deployments: deployments.map(({ service, name, namespace }) => ({
+        service,
+        name,
+        namespace,
+        ...hashes.get(service),
+      })),
+    },
+  };
+}
+
+async function deregisterService(
+  operation: Operation,
+  { zone, options }: ReleasePlan,
+  service: string,
+  drainSeconds: number,
+): Promise<void> {
+  await operation.asStep(`remove ${service}`, async () => {
+    const instances = await operation.read['service.instances']({ service }, `describing ${service}`, zone);
+    await operation.mutate['service.undefine'](
+      { service },
+      `removing ${service} from the HAProxy routers`,
+      zone,
+    );
+    await waitUntilPodsDrained(
+      operation,
+      { zone, service, options },
+      instances.map(({ instance }) => instance),
+      drainSeconds,
+    );
+  });
+}
+
+/** Ends the StatefulSets of the services that have become Deployments. */
+async function stopNumberedInstances(
+  operation: Operation,
+  { zone, options }: ReleasePlan,
+  live: LivePlan,
+): Promise<void> {
+  for (const { service, numbered } of live.deployments.filter((one) => one.numbered.length > 0)) {
+    const text = numbered.map((one) => formatServiceInstanceRange(service, one)).join(', ');
+    await operation.asStep(`stop ${text}`, async () => {
+      await operation.waitFor['service.retire'](
+        { service, going: numbered },
+        serviceWaitOptions({ zone, service, options }, `${text} to stop`),
+      );
+      const stopped = numbered.map(({ generation }) => generation);
+      await operation.mutate['service.settle'](
+        { service, stopped },
+        `deleting the StatefulSets of ${service}`,
+        zone,
+      );
+    });
+  }
+}
+
+function resultOf({ services }: ReleasePlan, live: LivePlan, cut: Rollout['cut']): ServiceResult[] {
+  const changesObjects = live.changes.length + live.deletions.length > 0 || live.isUnfinished;
+  return services.map(({ service, version, isRecorded }, at) => {
+    const change = live.deployments[at] as LivePlan['deployments'][number];
+    const isRolled = startsNewPods(change);
+    const stopped =
+      isRolled && change.formerCount > 0
+        ? formatServiceInstanceRange(service, podsOf(version, change.formerCount))
+        : '';
+    const instances = formatServiceInstanceRange(service, podsOf(version, change.count));
+    const kind = isRolled
+      ? 'rolled'
+      : change.method === 'none' && isRecorded && !changesObjects
+        ? 'unchanged'
+        : 'adjusted';
+    return { kind, result: { service, version, instances, stopped, cut: cut[service] ?? [] } };
+  });
+}
