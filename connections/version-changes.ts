@@ -2,14 +2,14 @@
 import { type Client, isGrpcServiceError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
 import { LOCK_MANAGER_WORKFLOW_TYPE } from '../domain/lock/messages.ts';
-import { ZONE_WATCH_WORKFLOW_TYPE } from '../domain/zone/operations/watch.ts';
+import { ZONE_WATCH_WORKFLOW_TYPE } from '../domain/zone/automation/watch.ts';
 import {
   WORKER_DEPLOYMENT_NAME,
   setCurrentWorkerVersion,
   workerVersions,
   type WorkerVersions,
 } from './deployments.ts';
-import { SPOT_WATCH_WORKFLOW_TYPE } from '../domain/zone/operations/spot.ts';
+import { SPOT_WATCH_WORKFLOW_TYPE } from '../domain/zone/automation/spot.ts';
 
 /** Enum values of Temporal's API. */
 const WORKFLOW_TASK_COMPLETED = 7;

@@ -7,7 +7,7 @@ import {
   excludesPodsOf,
 } from '../../domain/applications/deployment.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import type {
   DeploymentChange,
@@ -18,7 +18,7 @@ import { blockOfTemplate } from '../../domain/discovery/deployment-pods.ts';
 import { isEqualJson, sha256Hex } from '../../domain/hash.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import { markedNamespace } from '../../domain/services/kubernetes/namespace-marker.ts';
-import { totalInstances } from '../../domain/services/plan/rollout-settings.ts';
+import { totalInstances } from '../../domain/plans/service/rollout-settings.ts';
 import { unshareableClaimProblem } from '../../domain/services/spec/deployment.ts';
 import { generationsOf } from '../../domain/services/state/record.ts';
 import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';

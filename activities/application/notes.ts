@@ -1,6 +1,6 @@
 /** What a plan says about objects that the API server accepts, but that may not work as their author expects. */
 import type { BundledObject } from '../../domain/applications/bundle.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { mapAt, valueAt } from '../../domain/applications/references.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';

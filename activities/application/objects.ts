@@ -5,7 +5,7 @@ import {
   type BundledObject,
   FIELD_MANAGER,
 } from '../../domain/applications/bundle.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { isRecord, valueAt } from '../../domain/applications/references.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';

@@ -2,11 +2,11 @@
 import pMap from 'p-map';
 import { isBuiltIn, isJob, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { podSpecIn } from '../../domain/applications/references.ts';
 import type { HookPhase, LivePlan, ObjectChange, ReleaseRequest } from '../../domain/applications/release.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
-import { podIssues, podNeedsOf } from '../../domain/services/plan/zone-rules.ts';
+import { podIssues, podNeedsOf } from '../../domain/services/spec/zone-rules.ts';
 import { objectKey, podSpecSchema } from '../../domain/services/spec/deployment.ts';
 import { printableJson } from '../../domain/text/printable.ts';
 import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';

@@ -1,7 +1,7 @@
 /** Finds the objects that an application no longer needs. It never names one that another application or service uses. */
 import pMap from 'p-map';
 import { isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { referencesOf } from '../../domain/applications/references.ts';
 import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';

@@ -1,7 +1,7 @@
 /** Waits for all workloads of a release, and tells a release that is starting from one that has failed. */
 import pMap from 'p-map';
 import { rollingUpdateLimits } from '../../domain/applications/deployment.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { startsNewPods } from '../../domain/applications/release.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { whyPodIsNotReady, lastExitText } from '../../domain/failures/pod.ts';

@@ -10,7 +10,7 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
-import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
+import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/automation/watch.ts';
 import { lostOnlyDirector } from '../../domain/zone/state/control-plane.ts';
 import { truncateDownMachineList } from '../../domain/zone/state/health.ts';
 import {
@@ -27,7 +27,7 @@ import {
 } from '../../domain/zone/state/witnesses.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
-import { describeControlPlane } from '../../planning/account/ec2-readers.ts';
+import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
@@ -35,7 +35,7 @@ import { readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';
 import { reclaimedAmong } from './spot-queries.ts';
-import { spotNodesOf } from '../../domain/zone/operations/spot-nodes.ts';
+import { spotNodesOf } from '../../domain/plans/node/spot-nodes.ts';
 
 export interface MachineStatusPollInput {
   readonly bucket: string;

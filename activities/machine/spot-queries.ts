@@ -11,13 +11,13 @@ import {
 } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
-import { spotNodesOf } from '../../domain/zone/operations/spot-nodes.ts';
+import { spotNodesOf } from '../../domain/plans/node/spot-nodes.ts';
 import {
   hasSpotPool,
   SPOT_NOTICE_MS,
   type InterruptedNode,
   type SpotNode,
-} from '../../domain/zone/operations/spot.ts';
+} from '../../domain/zone/automation/spot.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifest } from '../cloud/store/manifests.ts';

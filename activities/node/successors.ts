@@ -7,7 +7,7 @@ import {
   nodesOf,
   rankWorkers,
   workerNodesInGroup,
-} from '../../domain/services/plan/placement.ts';
+} from '../../domain/services/spec/placement.ts';
 import {
   isAssignedNode,
   NO_PODS_LABEL,

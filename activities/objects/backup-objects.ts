@@ -5,7 +5,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { disarm, whyNotIsolated } from '../../domain/objects/isolation.ts';
 import { apiGroupOf, kindOf, nameOf, valueAt, type ClusterObject } from '../../domain/objects/object.ts';
 import { inRestoreOrder } from '../../domain/objects/order.ts';
-import type { RestoreScope } from '../../domain/objects/plan.ts';
+import type { RestoreScope } from '../../domain/plans/etcd/restore-objects.ts';
 import { portableFormOf } from '../../domain/objects/portable.ts';
 import { objectListOf, objectListText } from '../../domain/objects/summary.ts';
 import {

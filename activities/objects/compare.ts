@@ -10,7 +10,7 @@ import {
   type Action,
   type ObjectRestorePlan,
   type RestoreScope,
-} from '../../domain/objects/plan.ts';
+} from '../../domain/plans/etcd/restore-objects.ts';
 import { asUpdateOf, isServiceAccountToken, portableFormOf } from '../../domain/objects/portable.ts';
 import { isCreatedByZonewright, isFromZoneFile } from '../../domain/objects/selection.ts';
 import { objectListOf } from '../../domain/objects/summary.ts';

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import type { ApprovedWrites } from '../../domain/objects/plan.ts';
+import type { ApprovedWrites } from '../../domain/plans/etcd/restore-objects.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
 import { throttledProgress } from '../etcd/progress.ts';

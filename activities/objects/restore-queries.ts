@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import type { ObjectRestorePlan } from '../../domain/objects/plan.ts';
+import type { ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
 import { reportProgress } from '../etcd/progress.ts';

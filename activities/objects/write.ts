@@ -12,7 +12,7 @@ import {
   type OwnerReference,
 } from '../../domain/objects/object.ts';
 import { ownersToRestore } from '../../domain/objects/order.ts';
-import { ACTIONS, type Action, type ApprovedWrites } from '../../domain/objects/plan.ts';
+import { ACTIONS, type Action, type ApprovedWrites } from '../../domain/plans/etcd/restore-objects.ts';
 import {
   asUpdateOf,
   portableFormOf,

@@ -8,7 +8,7 @@ import {
   type PlannedOperation,
   type PlannerDependencies,
   type PlannerInput,
-} from '../../domain/planners.ts';
+} from '../../domain/plans/planners.ts';
 import { textPageAt, type TextPage } from '../../domain/store/operation-text.ts';
 import {
   planSourcesKey,
@@ -24,7 +24,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { describeControlPlane } from '../../planning/account/ec2-readers.ts';
+import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';

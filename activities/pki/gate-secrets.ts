@@ -3,7 +3,7 @@ import {
   REQUEST_ID_FOR_METRIC_GATE_SECRETS,
   secretNamesUsedByMetricGates,
 } from '../../domain/services/state/gate-secrets.ts';
-import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';
+import { currentServicesRecord } from '../../domain/services/state/zone-state.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { deliverSecrets } from './service-secrets.ts';

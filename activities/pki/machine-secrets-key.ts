@@ -6,7 +6,7 @@ import {
 } from '../../domain/pki/secrets-encryption.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
-import { directorsWithoutSecretsKey } from '../../domain/zone/operations/encrypt-secrets.ts';
+import { directorsWithoutSecretsKey } from '../../domain/plans/zone/encrypt-secrets.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { putObject } from '../cloud/store/objects.ts';

@@ -6,7 +6,7 @@ import { Agent, fetch, ProxyAgent, type RequestInit } from 'undici';
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { proxyFor } from '../../domain/network/proxy.ts';
-import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';
+import { currentServicesRecord } from '../../domain/services/state/zone-state.ts';
 import {
   oauth2ClientMetadata,
   oauth2RegistrationKey,

@@ -5,7 +5,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
-import { currentServicesRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { currentServicesRecord, zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { backupFolder } from '../../domain/etcd/backup.ts';
 import { encryptionKeyOfRecoverySet, type RecoverySet } from '../../domain/backups/recovery-set.ts';
-import type { SecretVersionRef } from '../../domain/recovery/plan.ts';
+import type { SecretVersionRef } from '../../domain/plans/recovery/recover.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

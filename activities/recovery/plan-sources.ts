@@ -1,10 +1,10 @@
 import { Context } from '@temporalio/activity';
-import type { PlanSources } from '../../domain/planners.ts';
+import type { PlanSources } from '../../domain/plans/planners.ts';
 import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { MAX_ZONES } from '../../domain/zone/layout/addresses.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { describeImageTags } from '../../planning/account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { readManifest } from '../cloud/store/manifests.ts';

@@ -3,7 +3,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { NO_SUCH_SERVICE } from '../../domain/discovery/haproxy-http.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { ServiceRequest } from '../../domain/recovery/plan.ts';
+import type { ServiceRequest } from '../../domain/plans/recovery/recover.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface NamedServiceRequest extends ServiceRequest {

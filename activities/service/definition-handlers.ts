@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { serviceUser } from '../../domain/discovery/access.ts';
 import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { assertNamesAndPortsFree } from '../../domain/services/plan/name-conflicts.ts';
+import { assertNamesAndPortsFree } from '../../domain/plans/service/name-conflicts.ts';
 import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 import { ensureDiscoveryUser, removeDiscoveryUser, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';

@@ -5,7 +5,7 @@ import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.
 import {
   borderVersionDependentAttributes,
   needsCurrentRouters,
-} from '../../domain/services/plan/border-support.ts';
+} from '../../domain/plans/service/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
 import { isPausedTarget } from '../compat/stateful-set-manifests/autoscaler.ts';

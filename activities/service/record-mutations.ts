@@ -5,7 +5,7 @@ import {
   currentServicesRecord,
   zoneStateOf,
   committedServiceSpecs,
-} from '../../domain/services/plan/zone-state.ts';
+} from '../../domain/services/state/zone-state.ts';
 import {
   servicesRecordKey,
   type RecordedService,

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { type ZoneState, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { type ZoneState, zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
 import {

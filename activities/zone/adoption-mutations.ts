@@ -10,7 +10,7 @@ import {
   zoneWatchStoreKey,
   zoneWatchStartOptions,
   serializeZoneWatch,
-} from '../../domain/zone/operations/watch.ts';
+} from '../../domain/zone/automation/watch.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
@@ -22,7 +22,7 @@ import {
   hasSpotPool,
   SPOT_WATCH_WORKFLOW_TYPE,
   spotWatchStartOptions,
-} from '../../domain/zone/operations/spot.ts';
+} from '../../domain/zone/automation/spot.ts';
 
 export interface RestoredZoneAutomation {
   /** True if the zone's ZoneWatch workflow was restarted. */

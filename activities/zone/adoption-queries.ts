@@ -4,7 +4,7 @@ import {
   RESOURCE_KINDS_LISTABLE_BY_TAG,
   planAdoption,
   type AdoptionPlan,
-} from '../../domain/zone/operations/adopt.ts';
+} from '../../domain/plans/zone/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';

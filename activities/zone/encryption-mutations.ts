@@ -6,7 +6,7 @@ import { directorEncryptionKeys, SECRETS_ENCRYPTION_KEY } from '../../domain/pki
 import {
   directorsWithCertificates,
   directorsWithoutSecretsKey,
-} from '../../domain/zone/operations/encrypt-secrets.ts';
+} from '../../domain/plans/zone/encrypt-secrets.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

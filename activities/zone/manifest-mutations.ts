@@ -27,7 +27,7 @@ import {
   withSettingsFinished,
   withSettingsRecord,
   type SettingsRecord,
-} from '../../domain/zone/operations/update-settings.ts';
+} from '../../domain/plans/zone/update-settings.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords, whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

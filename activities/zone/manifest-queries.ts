@@ -3,7 +3,7 @@ import {
   hashOfDestroyPlan,
   nextResourcesToDelete,
   type DestroyStep,
-} from '../../domain/zone/operations/destroy.ts';
+} from '../../domain/plans/zone/destroy.ts';
 import {
   zoneOverview,
   selectManifestEntries,

@@ -18,13 +18,13 @@ import {
   storedSchedule,
   type StoredSchedule,
 } from '../../domain/schedules.ts';
-import { planCarryOver } from '../../domain/zone/operations/carry-over.ts';
+import { planCarryOver } from '../../domain/plans/zone/carry-over.ts';
 import {
   serializeZoneWatch,
   ZONE_WATCH_WORKFLOW_TYPE,
   zoneWatchStartOptions,
   zoneWatchStoreKey,
-} from '../../domain/zone/operations/watch.ts';
+} from '../../domain/zone/automation/watch.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';

@@ -9,7 +9,7 @@
  */
 import { z } from 'zod';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
-import { standbyNodesByLabels } from '../../domain/services/plan/placement.ts';
+import { standbyNodesByLabels } from '../../domain/services/spec/placement.ts';
 import {
   isAssignedNode,
   servicePlacementLabelKey,

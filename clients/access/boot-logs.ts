@@ -19,7 +19,7 @@ import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { OPERATIONS_FOLDER } from '../../domain/store/operation-text.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { describeInstances } from '../../planning/account/ec2-readers.ts';
+import { describeInstances } from '../../connections/ec2-readers.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { findZone } from '../../planning/zones/find-zone.ts';
 import { listZoneMachines } from '../../planning/zones/machines.ts';

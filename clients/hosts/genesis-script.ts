@@ -13,7 +13,7 @@ import {
   zoneAddressesFromSpec,
   type ZoneLayout,
 } from '../../domain/zone/layout/layout.ts';
-import { assertSpecAllowsGenesis } from '../../domain/zone/operations/genesis.ts';
+import { assertSpecAllowsGenesis } from '../../domain/plans/zone/genesis.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
@@ -25,7 +25,7 @@ import {
   readNewZoneSpec,
   type PricedZone,
 } from '../../planning/operations/create-zone.ts';
-import { describeImageTags } from '../../planning/account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { startOperation, type StartableRequest, type StartFunction } from '../operations/start.ts';
 import {
   downloadRecipe,

@@ -4,7 +4,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { externalHostSchema } from '../../domain/hosts.ts';
-import { joinSteps, planJoin } from '../../domain/zone/operations/join.ts';
+import { joinSteps, planJoin } from '../../domain/plans/node/join.ts';
 import { zoneOverview } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { formatTable } from '../../planning/text/table.ts';

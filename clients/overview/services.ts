@@ -1,5 +1,5 @@
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';

@@ -28,7 +28,7 @@ import {
 import { findMachineReleaseVersions } from '../../planning/zones/releases.ts';
 import { summarizeServices, type ZoneService } from './services.ts';
 import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
-import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { BestEffortReader, type UnavailableSource } from './partial-reader.ts';
 
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;

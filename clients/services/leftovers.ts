@@ -4,7 +4,7 @@ import type { TemporalSession } from '../../connections/session.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import { zoneLockDocumentKey } from '../../domain/lock/fence.ts';
 import { lockStateSchema, type LockHolder } from '../../domain/lock/leases.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { serviceLeftovers, type ServiceLeftovers } from '../../domain/services/state/leftovers.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { readZoneStateForManifest } from '../../planning/zones/zone-state.ts';

@@ -13,7 +13,7 @@ import { lineOf, withLineNumbers } from '../../domain/input/line-numbers.ts';
 import { parseYaml, parseYamlDocuments } from '../../domain/input/yaml.ts';
 import { catalogEntries } from '../../domain/pki-catalog/entries.ts';
 import { IMAGE_FEATURES, recipeFileSchema, type ImageFeature } from '../../domain/recipe.ts';
-import { rolloutSettingsOf } from '../../domain/services/plan/rollout-settings.ts';
+import { rolloutSettingsOf } from '../../domain/plans/service/rollout-settings.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
@@ -276,7 +276,7 @@ const PLACEHOLDER_FACTS = {
 };
 
 async function addMachinesAndCosts(spec: ZoneSpec, { prices, result }: Validation): Promise<void> {
-  const { planZone } = await import('../../domain/zone/operations/create.ts');
+  const { planZone } = await import('../../domain/plans/zone/create.ts');
   const { nodeUserData } = await import('../../machine/node-user-data.ts');
   const { machines, steps, region } = planZone(spec, PLACEHOLDER_FACTS, nodeUserData);
   result.machines = machines.map(({ name, role, instanceType, availabilityZone }) => ({

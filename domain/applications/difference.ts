@@ -1,5 +1,5 @@
 /** Compares a live object with what it would become. */
-import { differenceText, valueDifferences } from '../services/plan/difference.ts';
+import { differenceText, valueDifferences } from '../services/spec/difference.ts';
 import { printable } from '../text/printable.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 import { mapAt } from './references.ts';

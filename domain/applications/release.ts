@@ -1,7 +1,7 @@
 /** What a release asks of a border, and what the border answers when it has compared that with the cluster. */
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { ListedObject } from '../resources/service-objects.ts';
-import type { ZoneRules } from '../services/plan/zone-rules.ts';
+import type { ZoneRules } from '../services/spec/zone-rules.ts';
 import type { PodTemplate } from '../services/spec/deployment.ts';
 import type { CountOrPercentage } from '../services/spec/strategy.ts';
 import type { Generation } from '../services/state/record.ts';

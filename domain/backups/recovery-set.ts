@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
 import { SECRETS_ENCRYPTION_KEY } from '../pki/secrets-encryption.ts';
-import { currentServicesRecord } from '../services/plan/zone-state.ts';
+import { currentServicesRecord } from '../services/state/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema, type ServicesRecord } from '../services/state/record.ts';
 import { parseStoredJsonText } from '../store/formats.ts';
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../zone/state/manifest.ts';

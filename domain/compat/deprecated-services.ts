@@ -1,8 +1,8 @@
 /** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/control-plane/release-notes.md` lists it. */
 import { isMachineName } from '../discovery/names.ts';
 import { InvalidInput } from '../errors.ts';
-import { defaultSoakSeconds } from '../services/plan/rollout-settings.ts';
-import type { RollOptions } from '../services/plan/roll.ts';
+import { defaultSoakSeconds } from '../plans/service/rollout-settings.ts';
+import type { RollOptions } from '../plans/service/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../services/spec/service.ts';
 import { unitPort } from '../services/kubernetes/unit.ts';
 import { refusedDockerOptionNotes, translateDockerOptions } from '../services/spec/docker-options.ts';

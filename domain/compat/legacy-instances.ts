@@ -4,7 +4,7 @@
  */
 import { canonicalJson, isEqualJson, sha256Hex } from '../hash.ts';
 import { servicePodSettingsOf, type ServiceDefinition } from '../services/kubernetes/shape.ts';
-import { ALL_WORKERS_GROUP } from '../services/plan/placement.ts';
+import { ALL_WORKERS_GROUP } from '../services/spec/placement.ts';
 import type { ServiceSpec } from '../services/spec/service.ts';
 import type { Generation } from '../services/state/record.ts';
 

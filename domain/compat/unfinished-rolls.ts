@@ -1,6 +1,6 @@
 /** Clients of 0.4.0 and earlier plan the change of a service as if its last roll had been committed. */
 import { ZonewrightError } from '../errors.ts';
-import type { ApplyRequest } from '../services/plan/apply.ts';
+import type { ApplyRequest } from '../plans/service/apply.ts';
 
 type State = Pick<ApplyRequest, 'ground' | 'running'>;
 

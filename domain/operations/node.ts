@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import { MINUTE } from '../durations.ts';
-import { JOINING_ROLES } from '../zone/operations/join.ts';
-import { labelChangesSchema } from '../zone/operations/label.ts';
+import { JOINING_ROLES } from '../plans/node/join.ts';
+import { labelChangesSchema } from '../plans/node/label.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
-import { SPOT_BATCH_SIZE } from '../zone/operations/spot.ts';
+import { SPOT_BATCH_SIZE } from '../zone/automation/spot.ts';
 
 /** How long a drain may take before the user is asked what to do. */
 export const drainDeadlineMs = z

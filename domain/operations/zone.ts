@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/layout/facts.ts';
-import { settingsRequestSchema } from '../zone/operations/settings-request.ts';
+import { settingsRequestSchema } from '../zone/spec/settings-request.ts';
 import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
 import {

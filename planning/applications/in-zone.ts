@@ -5,7 +5,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { serviceName } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { applicationOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';

@@ -1,8 +1,8 @@
 /** Has a zone compare applications with its cluster, so that their plans show what will really change. */
 import { WorkflowFailedError } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
-import { formatReleasePlan } from '../../domain/applications/plan-text.ts';
-import { changesRecord, type ReleasePlan } from '../../domain/applications/plan.ts';
+import { formatReleasePlan } from '../../domain/plans/application/plan-text.ts';
+import { changesRecord, type ReleasePlan } from '../../domain/plans/application/plan.ts';
 import { changesCluster, hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';

@@ -1,5 +1,5 @@
 import { isEqualJson } from '../../domain/hash.ts';
-import { committedSpecOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';

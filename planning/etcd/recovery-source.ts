@@ -5,7 +5,7 @@ import { readDocument } from '../../connections/zone-store.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { recoverySetKey, recoverySetSchema } from '../../domain/backups/recovery-set.ts';
-import type { RecoveryOutline } from '../../domain/recovery/plan.ts';
+import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import {
   readRecoverySource,
   type RecoverySource,

@@ -1,12 +1,12 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
-import { SECURITY_UPDATES_TAG } from '../../domain/image/plan.ts';
+import { SECURITY_UPDATES_TAG } from '../../domain/plans/image/bake.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { describeInstances } from '../account/ec2-readers.ts';
+import { describeInstances } from '../../connections/ec2-readers.ts';
 
 const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2Sdk();
 

@@ -1,7 +1,7 @@
 import { ClientError } from '../../connections/errors.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { scheduleText } from '../../domain/schedules.ts';
-import type { AdoptionPlan, AdoptionProblem } from '../../domain/zone/operations/adopt.ts';
+import type { AdoptionPlan, AdoptionProblem } from '../../domain/plans/zone/adopt.ts';
 import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { queryAdoptionPlan } from '../zones/inspect.ts';

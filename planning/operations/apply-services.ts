@@ -5,7 +5,7 @@ import {
   hasChangesToApply,
   summarizeApplyPlan,
   planApply,
-} from '../../domain/services/plan/apply.ts';
+} from '../../domain/plans/service/apply.ts';
 import { withAws } from '../../connections/aws.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
@@ -19,15 +19,15 @@ import type { OperationRequest, OperationResult } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields, withReleasedServices } from '../compat/json-fields.ts';
-import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
+import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import type { PendingBundles } from '../secrets/bundles.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
 import { readFileInZone } from '../applications/in-zone.ts';
 import { compareWithZone } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
-import { objectLabel } from '../../domain/applications/plan-text.ts';
-import { servicesNamed, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
+import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */

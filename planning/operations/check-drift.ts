@@ -1,5 +1,5 @@
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { driftText } from '../../domain/zone/operations/drift.ts';
+import { driftText } from '../../domain/plans/zone/drift.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';

@@ -4,7 +4,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { formatZonePlan, type PlanPrintContext } from '../../domain/zone/operations/print-plan.ts';
+import { formatZonePlan, type PlanPrintContext } from '../../domain/plans/zone/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { assertNoUrlCredentialsInZone } from '../input/credentials-in-files.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
@@ -28,7 +28,7 @@ import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
-import { outsideAccessLines, inheritOutsideAccess } from '../../domain/zone/operations/outside-access.ts';
+import { outsideAccessLines, inheritOutsideAccess } from '../../domain/plans/zone/outside-access.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */

@@ -3,7 +3,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { hashOfDestroyPlan, planDestroy } from '../../domain/zone/operations/destroy.ts';
+import { hashOfDestroyPlan, planDestroy } from '../../domain/plans/zone/destroy.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   whyDnsRecordsBlockDestroy,

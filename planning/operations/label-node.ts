@@ -7,7 +7,7 @@ import {
   planLabels,
   labelChangesSchema,
   type LabelPlan,
-} from '../../domain/zone/operations/label.ts';
+} from '../../domain/plans/node/label.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';

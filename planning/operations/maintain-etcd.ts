@@ -16,7 +16,7 @@ import {
   etcdMaintenanceId,
   planEtcdMaintenance,
   type EtcdMaintenanceRequest,
-} from '../../domain/zone/operations/maintain-etcd.ts';
+} from '../../domain/plans/etcd/maintain-etcd.ts';
 import { queryEtcdUsage } from '../etcd/usage.ts';
 import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';

@@ -9,14 +9,14 @@ import type { ParsedShortInput } from '../../domain/operations.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
-import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
+import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   planMigration,
   type MigratePlan,
   type MigrateRequest,
-} from '../../domain/zone/operations/migrate.ts';
+} from '../../domain/plans/zone/migrate.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
@@ -25,7 +25,7 @@ import { listSchedules, getScheduleDetails } from '../runs/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
 import { formatTable } from '../text/table.ts';
-import { describeImageTags } from '../account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { listZoneMachines, describeMachineStates } from '../zones/machines.ts';
 import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';

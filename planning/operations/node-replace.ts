@@ -1,14 +1,14 @@
 import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
-import type { PlannerResult } from '../../domain/planners.ts';
+import type { PlannerResult } from '../../domain/plans/planners.ts';
 import {
   directorsNeededForQuorum,
   planNodeReplace,
   type NodeReplacePlan,
-} from '../../domain/zone/operations/regain-quorum.ts';
+} from '../../domain/plans/node/regain-quorum.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { describeControlPlane } from '../account/ec2-readers.ts';
+import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { readPrices } from '../account/prices.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';

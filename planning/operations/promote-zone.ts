@@ -7,7 +7,7 @@ import {
   promotionText,
   planPromotion,
   type PromotePlan,
-} from '../../domain/zone/operations/promote.ts';
+} from '../../domain/plans/zone/promote.ts';
 import { formatTable } from '../text/table.ts';
 import { readEnvironmentRecord, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';

@@ -2,16 +2,16 @@ import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { ACTIVE_AT_ONCE_NOTE, OTHER_ZONE_NOTES } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { planRecovery, type RecoveryOutline } from '../../domain/recovery/plan.ts';
+import { planRecovery, type RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import {
   recoveredContentLines,
   recoveryTimeText,
   type RecoveryReport,
 } from '../../domain/recovery/report.ts';
 import type { RecoverySource } from '../../domain/recovery/source.ts';
-import { plannedManifest } from '../../domain/services/plan/new-zone.ts';
+import { plannedManifest } from '../../domain/plans/service/new-zone.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName, zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
@@ -20,7 +20,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
 import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
 import { requireDocument } from '../input/short-input.ts';
-import { describeImageTags } from '../account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';

@@ -4,7 +4,7 @@ import { HOURS_PER_MONTH, monthlyCosts, type Costs } from '../../domain/costs.ts
 import { DAY, formatDuration, MINUTE } from '../../domain/durations.ts';
 import { ISOLATION_NOTES } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { planDrill, type DrillOutline } from '../../domain/recovery/drill.ts';
+import { planDrill, type DrillOutline } from '../../domain/plans/recovery/drill.ts';
 import {
   recoveredContentLines,
   recoveryTimeText,
@@ -17,8 +17,8 @@ import {
 } from '../../domain/etcd/drill-settings.ts';
 import type { Cadence } from '../../domain/schedules.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
-import { formatZonePlan } from '../../domain/zone/operations/print-plan.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
+import { formatZonePlan } from '../../domain/plans/zone/print-plan.ts';
 import { zoneName, zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
@@ -26,7 +26,7 @@ import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.t
 import { readPrices } from '../account/prices.ts';
 import { assertWithinQuotas, formatQuotaUsage, quotaNeedsOf } from '../account/quotas.ts';
 import { durationMs } from '../input/short-input.ts';
-import { describeImageTags } from '../account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { listZoneManifests } from '../zones/manifests.ts';
 import { checkZoneDomain } from '../zones/naming.ts';

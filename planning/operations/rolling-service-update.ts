@@ -19,9 +19,9 @@ import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readFileInZone } from '../applications/in-zone.ts';
 import { othersAtRevision } from '../applications/rollback.ts';
-import { isReleased } from '../../domain/applications/plan.ts';
+import { isReleased } from '../../domain/plans/application/plan.ts';
 import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
-import { servicesNamed, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
 
 interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the committed spec. */

@@ -6,8 +6,8 @@ import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
-import { keepInheritedAccess } from '../../domain/zone/operations/outside-access.ts';
+import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/plans/zone/update.ts';
+import { keepInheritedAccess } from '../../domain/plans/zone/outside-access.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { requireDocument, durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';

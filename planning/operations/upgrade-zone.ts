@@ -5,13 +5,13 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { UserObjects } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/upgrade.ts';
+import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/plans/zone/upgrade.ts';
 import {
   assertVolumesRecreatable,
   type ClusterResources,
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
-import { planCarryOver, type ZoneAutomation } from '../../domain/zone/operations/carry-over.ts';
+import { planCarryOver, type ZoneAutomation } from '../../domain/plans/zone/carry-over.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';

@@ -1,7 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { assertZoneWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
+import { assertZoneWipeable, type WipePlan } from '../../domain/plans/zone/wipe.ts';
 import { formatTable } from '../text/table.ts';
 import { deletedSchedulesText, tryListScheduleIds } from '../runs/zone-schedules.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';

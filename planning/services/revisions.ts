@@ -1,6 +1,6 @@
 import { isEqualJson } from '../../domain/hash.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
-import { committedSpecOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';

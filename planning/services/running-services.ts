@@ -3,8 +3,8 @@ import { WorkflowFailedError, type Client } from '@temporalio/client';
 import type { LookAtGenerations } from '../../workflows/index.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { chunksOf } from '../../domain/pagination.ts';
-import type { ApplyRequest } from '../../domain/services/plan/apply.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import type { ApplyRequest } from '../../domain/plans/service/apply.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import {
   correctedRecord,
   runningServiceOf,

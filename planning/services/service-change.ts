@@ -7,13 +7,13 @@ import {
   queuedChangeHash,
   specHash,
   type DesiredService,
-} from '../../domain/services/plan/change.ts';
-import { displayedSpecDifferences } from '../../domain/services/plan/difference.ts';
+} from '../../domain/plans/service/change.ts';
+import { displayedSpecDifferences } from '../../domain/services/spec/difference.ts';
 import {
   routingClaimsByService,
   assertNamesAndPortsFree,
-} from '../../domain/services/plan/name-conflicts.ts';
-import { committedSpecOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+} from '../../domain/plans/service/name-conflicts.ts';
+import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serviceSpecWarnings, serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
@@ -24,10 +24,10 @@ import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedServiceChangeFields, releasedServiceFields } from '../compat/json-fields.ts';
-import { olderBorderNotes } from '../../domain/services/plan/border-support.ts';
+import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { compareWithZone, type ComparedRelease } from '../applications/live-plan.ts';
-import { isReleased, planServiceRelease } from '../../domain/applications/plan.ts';
+import { isReleased, planServiceRelease } from '../../domain/plans/application/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PendingBundles } from '../secrets/bundles.ts';
 

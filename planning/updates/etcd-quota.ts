@@ -6,7 +6,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { imageWithoutEtcdQuotaProblem } from '../../domain/zone/state/releases.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { describeImageTags } from '../account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 
 /**
  * Checks the etcd quota of an updated zone file.

@@ -4,18 +4,18 @@ import { readObjectText } from '../../connections/zone-store.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { versionTags } from '../../domain/image/plan.ts';
+import { versionTags } from '../../domain/plans/image/bake.ts';
 import { nameOf } from '../../domain/objects/object.ts';
 import { objectListOf } from '../../domain/objects/summary.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { isAmongKinds, kindsRemovedBy, type RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resource-stages.ts';
-import type { UpdatePlan, UpdateRequest } from '../../domain/zone/operations/update.ts';
+import type { UpdatePlan, UpdateRequest } from '../../domain/plans/zone/update.ts';
 import {
   assertImageFitsUpdate,
   versionChangeIssues,
   wayBackAfterUpgrade,
-} from '../../domain/zone/operations/upgrade-kubernetes.ts';
+} from '../../domain/plans/zone/upgrade-kubernetes.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import { machineKubernetesVersions } from '../../domain/zone/state/kubernetes-versions.ts';
@@ -23,7 +23,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { describeImageTags } from '../account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 
 /** Refuses a version before its programs are downloaded for the image. @throws {InvalidInput} */
 export function assertVersionCanChange(manifest: ZoneManifest, spec: ZoneSpec, file: string): void {

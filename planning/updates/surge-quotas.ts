@@ -1,6 +1,6 @@
 import { InvalidInput } from '../../domain/errors.ts';
-import type { JoinPlan } from '../../domain/zone/operations/join.ts';
-import type { UpdatePlan } from '../../domain/zone/operations/update.ts';
+import type { JoinPlan } from '../../domain/plans/node/join.ts';
+import type { UpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { QuotaUsage } from '../account/quotas.ts';
 
 /**

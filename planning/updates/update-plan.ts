@@ -3,22 +3,22 @@ import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts'
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
-import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
-import { directorsWithoutSecretsKey } from '../../domain/zone/operations/encrypt-secrets.ts';
-import { backupsChangeLines } from '../../domain/zone/operations/backup-settings.ts';
-import { labelsText } from '../../domain/zone/operations/label.ts';
+import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
+import { directorsWithoutSecretsKey } from '../../domain/plans/zone/encrypt-secrets.ts';
+import { backupsChangeLines } from '../../domain/plans/zone/backup-settings.ts';
+import { labelsText } from '../../domain/plans/node/label.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
-import type { PlannedMachineChange } from '../../domain/zone/operations/update-core.ts';
-import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/zone/operations/update.ts';
+import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
+import type { PlannedMachineChange } from '../../domain/plans/zone/update-core.ts';
+import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/plans/zone/update.ts';
 import { formatQuotaUsage, type QuotaUsage } from '../account/quotas.ts';
 import type { MachineChange } from '../request.ts';
 import { formatTable } from '../text/table.ts';
 import { UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
-import { outsideAccessUpdateLines } from '../../domain/zone/operations/outside-access.ts';
+import { outsideAccessUpdateLines } from '../../domain/plans/zone/outside-access.ts';
 import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */

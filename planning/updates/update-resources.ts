@@ -21,8 +21,8 @@ import {
 } from '../../domain/zone/kubernetes/resource-changes.ts';
 import { redactChartValues } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resource-stages.ts';
-import type { SettingsRequest } from '../../domain/zone/operations/settings-request.ts';
-import { changedSettingKeys } from '../../domain/zone/operations/update-settings.ts';
+import type { SettingsRequest } from '../../domain/zone/spec/settings-request.ts';
+import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';

@@ -2,7 +2,7 @@
 import { isEqualJson } from '../../domain/hash.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { outdatedConfigKeys } from '../../domain/zone/layout/former-settings.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
@@ -10,13 +10,13 @@ import {
   describeUpdatedResource,
   ruleDiffLines,
   type ResourceUpdate,
-} from '../../domain/zone/operations/amend.ts';
+} from '../../domain/zone/state/amend.ts';
 import {
   changedSettingKeys,
   manifestWithRequest,
   type SettingsPlan,
-} from '../../domain/zone/operations/update-settings.ts';
-import type { UpdateRequest } from '../../domain/zone/operations/update.ts';
+} from '../../domain/plans/zone/update-settings.ts';
+import type { UpdateRequest } from '../../domain/plans/zone/update.ts';
 import { httpsCertificatesFolder } from '../../domain/zone/spec/https.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';

@@ -10,7 +10,7 @@ import { requireOutput } from '../../domain/plan.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { describeInstances } from '../account/ec2-readers.ts';
+import { describeInstances } from '../../connections/ec2-readers.ts';
 
 export interface ZoneMachine {
   /** Machine name, e.g. `worker-2`. */

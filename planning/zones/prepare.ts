@@ -15,7 +15,7 @@ import { imageEnforcesPolicies } from '../../domain/image/network-policy-support
 import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
-import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
+import { planZone, type ZonePlan } from '../../domain/plans/zone/create.ts';
 import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';

@@ -13,7 +13,7 @@ import {
   type MachineZonewrightVersion,
   type MachineVersionSources,
 } from '../../domain/zone/state/releases.ts';
-import { describeImageTags } from '../account/ec2-readers.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 
 /** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */
 export function findMachineReleaseVersions(

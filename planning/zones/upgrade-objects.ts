@@ -8,7 +8,7 @@ import {
   OTHER_ZONE_NOTES,
   type UserObjects,
 } from '../../domain/objects/summary.ts';
-import type { UpgradePlan } from '../../domain/upgrade.ts';
+import type { UpgradePlan } from '../../domain/plans/zone/upgrade.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';

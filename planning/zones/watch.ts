@@ -12,7 +12,7 @@ import {
   type StoredZoneWatchInput,
   type ZoneWatchStatus,
   type AutoReplaceRules,
-} from '../../domain/zone/operations/watch.ts';
+} from '../../domain/zone/automation/watch.ts';
 import { machineStateText } from '../../domain/zone/state/witnesses.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';

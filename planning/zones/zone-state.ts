@@ -4,7 +4,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { zoneStateOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { withCommittedVersions } from '../../domain/services/state/committed.ts';
 import {

@@ -5,7 +5,7 @@ import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { resolveOutputs } from '../../domain/plan.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import {
   manifestKey,

@@ -22,7 +22,7 @@ import { agentLivenessKey, routerReportKey } from '../../domain/discovery/keys.t
 import { discoveryEtcdUsersForMachine } from '../../domain/machines/agent.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import type { WorkerNode } from '../../domain/services/plan/placement.ts';
+import type { WorkerNode } from '../../domain/services/spec/placement.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 import { runHollowKubelet } from './kubelet.ts';
 import { LocalServers } from './local-servers.ts';

@@ -11,7 +11,7 @@ import { FENCE_CHECK_TTL_MS } from '../../activities/cloud/fences.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { putObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { zoneLockDocumentKey, type Fence } from '../../domain/lock/fence.ts';
-import { storePrefixesWrittenByMachines } from '../../domain/zone/operations/destroy.ts';
+import { storePrefixesWrittenByMachines } from '../../domain/plans/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';

@@ -10,7 +10,7 @@ import {
   placeService,
   placementAfterNodeRemoval,
   rankWorkers,
-} from '../../domain/services/plan/placement.ts';
+} from '../../domain/services/spec/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { handlerRunner, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';

@@ -11,7 +11,7 @@ import { planObjectRestore } from '../../activities/objects/compare.ts';
 import { userObjectQueries } from '../../activities/objects/user-object-queries.ts';
 import { writeObjects } from '../../activities/objects/write.ts';
 import { fieldsAt, listAt, managersOf, valueAt } from '../../domain/objects/object.ts';
-import type { ObjectRestorePlan, RestoreScope } from '../../domain/objects/plan.ts';
+import type { ObjectRestorePlan, RestoreScope } from '../../domain/plans/etcd/restore-objects.ts';
 import { kubeDnsService } from '../../domain/zone/layout/cluster-dns.ts';
 import {
   definition,

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { createActivities } from '../../activities/index.ts';
 import { manifestKey, newManifest } from '../../domain/zone/state/manifest.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';

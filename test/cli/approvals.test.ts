@@ -31,7 +31,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { scheduleOf } from '../../domain/scheduled-operation.ts';
 import { scheduleKey, scheduleOptions } from '../../domain/schedules.ts';
-import { serializeZoneWatch, zoneWatchStoreKey } from '../../domain/zone/operations/watch.ts';
+import { serializeZoneWatch, zoneWatchStoreKey } from '../../domain/zone/automation/watch.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { sessionArn, signIn, type SessionCredentials } from '../activities/aws-sessions.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

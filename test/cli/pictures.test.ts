@@ -12,7 +12,7 @@ import { examples } from '../../docs/pictures/examples.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { machineNames } from '../../domain/zone/state/manifest.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone as madeZone } from '../decisions/zones.ts';
 import { activeZone, zoneSpec } from '../domain/zone-fixtures.ts';

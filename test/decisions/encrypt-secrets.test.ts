@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import {
   directorsWithoutSecretsKey,
   withEncryptSecrets,
-} from '../../domain/zone/operations/encrypt-secrets.ts';
+} from '../../domain/plans/zone/encrypt-secrets.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { fails } from './cloud.ts';
 import { decisionTable } from './decisions.ts';

@@ -1,8 +1,8 @@
 /** EtcdRestore on zones that have several directors, or have lost directors and borders. */
 import assert from 'node:assert/strict';
 import type { StartInput } from '../../domain/operations.ts';
-import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { DEFAULT_REPLY, fails, type Script } from './cloud.ts';

@@ -1,7 +1,7 @@
 /** The operations on a zone whose first director is a host outside EC2. */
 import assert from 'node:assert/strict';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
-import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
+import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { withoutManifestEntries } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';

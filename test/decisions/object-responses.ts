@@ -1,5 +1,5 @@
 import { backupFolder } from '../../domain/etcd/backup.ts';
-import type { ObjectRestorePlan } from '../../domain/objects/plan.ts';
+import type { ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.ts';
 import { borrowedBackupsPrefix } from '../../domain/objects/source.ts';
 import type { Responses } from './response-types.ts';
 

@@ -1,14 +1,14 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { planners, type PlannerDependencies } from '../../domain/planners.ts';
+import { planners, type PlannerDependencies } from '../../domain/plans/planners.ts';
 import { textPageAt, storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
 import {
   planJsonAtPath,
   storedPlanInputName,
   serializePlanSplittingUserData,
 } from '../../domain/store/plan.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { observeControlPlane } from '../../domain/zone/state/control-plane.ts';
-import { replanUpdate, type StoredUpdatePlan } from '../../domain/zone/operations/replan-update.ts';
+import { replanUpdate, type StoredUpdatePlan } from '../../domain/plans/zone/replan-update.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

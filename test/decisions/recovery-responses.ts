@@ -1,6 +1,6 @@
-import { KUBERNETES_TAG } from '../../domain/image/plan.ts';
+import { KUBERNETES_TAG } from '../../domain/plans/image/bake.ts';
 import type { Tags } from '../../domain/zone/state/releases.ts';
-import type { PlanSources } from '../../domain/planners.ts';
+import type { PlanSources } from '../../domain/plans/planners.ts';
 import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { backupDocuments, PROOF_KEY, storeWith } from '../domain/recovery-fixture.ts';
 import type { Responses } from './response-types.ts';

@@ -1,7 +1,7 @@
 /** NodeReplace on a zone whose etcd has lost its quorum, while the etcd volumes are intact. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { directorsNeededForQuorum } from '../../domain/zone/operations/regain-quorum.ts';
+import { directorsNeededForQuorum } from '../../domain/plans/node/regain-quorum.ts';
 import type { ObservedMachine } from '../../domain/zone/state/control-plane.ts';
 import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable } from './decisions.ts';

@@ -1,9 +1,9 @@
 import { storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
 import { predictQuorumAfterChange } from '../../domain/etcd/quorum.ts';
 import { initialLockState } from '../../domain/lock/leases.ts';
-import { RESOURCE_KINDS_LISTABLE_BY_TAG, planAdoption } from '../../domain/zone/operations/adopt.ts';
-import { directorsWithCertificates } from '../../domain/zone/operations/encrypt-secrets.ts';
-import { assertZoneWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
+import { RESOURCE_KINDS_LISTABLE_BY_TAG, planAdoption } from '../../domain/plans/zone/adopt.ts';
+import { directorsWithCertificates } from '../../domain/plans/zone/encrypt-secrets.ts';
+import { assertZoneWipeable, planWipe } from '../../domain/plans/zone/wipe.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
 import { objectResponses } from './object-responses.ts';
@@ -14,7 +14,7 @@ import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
 import { etcdUsage } from '../domain/etcd-usage-fixture.ts';
 import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
-import { assumptionsOfUpdate } from '../../domain/zone/operations/update-assumptions.ts';
+import { assumptionsOfUpdate } from '../../domain/plans/zone/update-assumptions.ts';
 
 const nothing = (): undefined => undefined;
 const NO_PODS = {

@@ -1,6 +1,6 @@
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
+import { borderVersionDependentAttributes } from '../../domain/plans/service/border-support.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';

@@ -1,6 +1,6 @@
 /** UpdateZone when it changes `network.routes`. */
 import assert from 'node:assert/strict';
-import { planOutsideAccessUpdate } from '../../domain/zone/operations/outside-access.ts';
+import { planOutsideAccessUpdate } from '../../domain/plans/zone/outside-access.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { fails } from './cloud.ts';
 import { decisionTable } from './decisions.ts';

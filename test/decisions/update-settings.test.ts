@@ -1,7 +1,7 @@
 /** UpdateZone when it changes `monitoring`, `https`, `resources` or the zone proxy. */
 import assert from 'node:assert/strict';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { securityGroupRuleLines } from '../../domain/zone/operations/amend.ts';
+import { securityGroupRuleLines } from '../../domain/zone/state/amend.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { fails } from './cloud.ts';

@@ -4,7 +4,7 @@ import { after, before, test } from 'node:test';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import { workerNodeNames } from '../../domain/zone/layout/pools.ts';
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
-import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
+import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import { withManifestEntry, withoutManifestEntries } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';

@@ -1,8 +1,8 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { zoneStateOf, committedServiceSpecs } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, committedServiceSpecs } from '../../domain/services/state/zone-state.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { hashOfDestroyPlan, nextResourcesToDelete } from '../../domain/zone/operations/destroy.ts';
+import { hashOfDestroyPlan, nextResourcesToDelete } from '../../domain/plans/zone/destroy.ts';
 import {
   zoneOverview,
   assertZoneActive,
@@ -19,11 +19,11 @@ import {
   assertZoneIsNew,
 } from '../../domain/zone/state/manifest.ts';
 import { withUpgradedKubernetes } from '../../domain/zone/state/kubernetes-versions.ts';
-import type { ZonePlan } from '../../domain/zone/operations/create.ts';
+import type { ZonePlan } from '../../domain/plans/zone/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
-import { withSettingsFinished, withSettingsRecord } from '../../domain/zone/operations/update-settings.ts';
+import { withSettingsFinished, withSettingsRecord } from '../../domain/plans/zone/update-settings.ts';
 import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';
 import { withMovedServices } from '../../domain/services/state/successors.ts';
 

@@ -1,6 +1,6 @@
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { newManifest, withManifestEntry, withZoneState } from '../../domain/zone/state/manifest.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

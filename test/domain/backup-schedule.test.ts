@@ -14,9 +14,9 @@ import {
 import { parse } from '../../domain/input/parse.ts';
 import { scheduleOf } from '../../domain/scheduled-operation.ts';
 import { cronCadence, type Cadence } from '../../domain/schedules.ts';
-import { backupsChangeLines } from '../../domain/zone/operations/backup-settings.ts';
-import { planCarryOver } from '../../domain/zone/operations/carry-over.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { backupsChangeLines } from '../../domain/plans/zone/backup-settings.ts';
+import { planCarryOver } from '../../domain/plans/zone/carry-over.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { zoneSpecSchema, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';

@@ -4,14 +4,14 @@ import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
-import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
 import {
   buildChangeRequest,
   planServiceChangeOrThrow,
   serviceChangeText,
-} from '../../domain/services/plan/change.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+} from '../../domain/plans/service/change.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { assertDockerOptionsTranslate } from '../../domain/compat/deprecated-services.ts';
 import { translateDockerOptions } from '../../domain/services/spec/docker-options.ts';
 import { REFUSALS, TRANSLATIONS } from '../../domain/services/spec/docker-translations.ts';

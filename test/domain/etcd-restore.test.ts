@@ -5,11 +5,11 @@ import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { planRestore, etcdRevisionBumpForRestore } from '../../domain/zone/operations/restore.ts';
+import { planRestore, etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';
 import { activeZone } from './zone-fixtures.ts';
-import { withReleasedHash } from '../../domain/plan-hash.ts';
+import { withReleasedHash } from '../../domain/plans/hash.ts';
 
 const zone = activeZone({}, CREATED);
 /** The `machine.json` that the user data writes. */

@@ -15,7 +15,7 @@ import { machineConfigSchema } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/layout.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
-import { planUpdate, summarizeUpdatePlan } from '../../domain/zone/operations/update.ts';
+import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { assertImagesNotOutdated, imagesToLaunch } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, withSecurityUpdates, type BakeInputs } from '../../domain/image/bake.ts';
-import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
+import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/plans/image/bake.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
 import { readRecipe } from '../../planning/recipes/read-recipe.ts';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planServiceChange } from '../../domain/services/plan/change.ts';
-import { borderVersionDependentAttributes } from '../../domain/services/plan/border-support.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { planServiceChange } from '../../domain/plans/service/change.ts';
+import { borderVersionDependentAttributes } from '../../domain/plans/service/border-support.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 

@@ -5,12 +5,12 @@ import {
   imageEnforcesPolicies,
   imageNetworkPolicyProblem,
 } from '../../domain/image/network-policy-support.ts';
-import { AGENTS_TAG, BAKE_TAG } from '../../domain/image/plan.ts';
+import { AGENTS_TAG, BAKE_TAG } from '../../domain/plans/image/bake.ts';
 import { networkPolicySchema, policyPodSchema } from '../../domain/network-policy/objects.ts';
 import { renderPolicyRuleset } from '../../domain/network-policy/ruleset.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';

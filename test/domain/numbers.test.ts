@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planServiceChange } from '../../domain/services/plan/change.ts';
-import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/plan/roll.ts';
+import { planServiceChange } from '../../domain/plans/service/change.ts';
+import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/plans/service/roll.ts';
 import {
   servicePodSettingsOf,
   serviceVersionOf,

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { takesTokenIssuer } from '../../domain/machines/aws-roles.ts';
-import { withReleasedHash } from '../../domain/plan-hash.ts';
-import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
-import { planMigration } from '../../domain/zone/operations/migrate.ts';
-import { inheritOutsideAccess, outsideAccessLines } from '../../domain/zone/operations/outside-access.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { withReleasedHash } from '../../domain/plans/hash.ts';
+import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
+import { planMigration } from '../../domain/plans/zone/migrate.ts';
+import { inheritOutsideAccess, outsideAccessLines } from '../../domain/plans/zone/outside-access.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { unitText } from '../agents/unit-files.ts';
 import { activeZone } from '../decisions/zones.ts';

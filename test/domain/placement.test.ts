@@ -6,7 +6,7 @@ import {
   placeService,
   placementAfterNodeRemoval,
   type WorkerNode,
-} from '../../domain/services/plan/placement.ts';
+} from '../../domain/services/spec/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
 import { isExhaustive } from '../sampling.ts';
 import { seed as seedOfRun } from '../sampling.ts';

@@ -1,6 +1,6 @@
 import { parse } from '../../domain/input/parse.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { planRoll, rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 

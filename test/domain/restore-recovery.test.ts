@@ -6,8 +6,8 @@ import type { PlannedStep } from '../../domain/plan.ts';
 import {
   assertDirectorLost,
   assertKubernetesCompatible,
-} from '../../domain/zone/operations/restore-checks.ts';
-import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
+} from '../../domain/plans/etcd/restore-checks.ts';
+import { planRestore, type RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import {
   lostOnlyDirector,

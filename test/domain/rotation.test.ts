@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsToRestartOnRotation } from '../../agents/join/units.ts';
-import { AGENTS_TAG } from '../../domain/image/plan.ts';
+import { AGENTS_TAG } from '../../domain/plans/image/bake.ts';
 import { orderOf, type Rotation } from '../../domain/pki/rotation.ts';
 import { ROTATION_TARGETS } from '../../domain/pki/rotation-names.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { planRotation, type RotationRequest, type RotationSurroundings } from '../../domain/rotate-keys.ts';
+import { planRotation, type RotationRequest, type RotationSurroundings } from '../../domain/plans/pki/rotate-keys.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from './zone-fixtures.ts';
 

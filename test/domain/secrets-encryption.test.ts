@@ -11,17 +11,17 @@ import { apiServerCommandOfRecipe } from '../../planning/recipes/api-server-comm
 import { updatePlanText } from '../../planning/updates/update-plan.ts';
 import type { Costs } from '../../domain/costs.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
-import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
+import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { hasEncryptionFlags } from '../../domain/pki/secrets-encryption.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import {
   restoreEncryptsSecrets,
   secretsEncryptionWarnings,
   withEncryptSecrets,
-} from '../../domain/zone/operations/encrypt-secrets.ts';
-import { planJoin } from '../../domain/zone/operations/join.ts';
-import { planUpdate, summarizeUpdatePlan } from '../../domain/zone/operations/update.ts';
+} from '../../domain/plans/zone/encrypt-secrets.ts';
+import { planJoin } from '../../domain/plans/node/join.ts';
+import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { assertImagesNotOutdated } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

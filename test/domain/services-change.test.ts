@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { planApply } from '../../domain/services/plan/apply.ts';
+import { planApply } from '../../domain/plans/service/apply.ts';
 import {
   addedInstances,
   serviceChangeText,
@@ -12,13 +12,13 @@ import {
   planServiceChangeOrThrow,
   planServiceChange,
   type ChangeRequest,
-} from '../../domain/services/plan/change.ts';
-import { specDifferenceLines } from '../../domain/services/plan/difference.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+} from '../../domain/plans/service/change.ts';
+import { specDifferenceLines } from '../../domain/services/spec/difference.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
-import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
-import { placeService } from '../../domain/services/plan/placement.ts';
+import { planRoll, rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { placeService } from '../../domain/services/spec/placement.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';

@@ -3,25 +3,25 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { planApply } from '../../domain/services/plan/apply.ts';
+import { planApply } from '../../domain/plans/service/apply.ts';
 import {
   CREDENTIALS_ANNOTATION,
   certificateProfilesOfService,
   credentialsAnnotationSchema,
 } from '../../domain/services/spec/credentials.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import {
   isAssignedOrStandbyNode,
   placeService,
   placementAfterNodeRemoval,
-} from '../../domain/services/plan/placement.ts';
-import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/services/plan/roll.ts';
+} from '../../domain/services/spec/placement.ts';
+import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/plans/service/roll.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
-import { planJoin } from '../../domain/zone/operations/join.ts';
+import { planJoin } from '../../domain/plans/node/join.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from './zone-fixtures.ts';

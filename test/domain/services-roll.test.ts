@@ -9,9 +9,9 @@ import { test } from 'node:test';
 import type { ClaimedHostNamesAndPorts } from '../../domain/discovery/claims.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
-import { planServiceChangeOrThrow } from '../../domain/services/plan/change.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
+import { planServiceChangeOrThrow } from '../../domain/plans/service/change.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { disruptionBudget, statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
@@ -21,7 +21,7 @@ import {
   rollOptionsSchema,
   formatRollPlan,
   type RollRequest,
-} from '../../domain/services/plan/roll.ts';
+} from '../../domain/plans/service/roll.ts';
 import { someWorkers } from './workers.ts';
 import { servicesSchema, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { AS_ROOT } from '../as-root.ts';

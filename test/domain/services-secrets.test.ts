@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
-import { planApply } from '../../domain/services/plan/apply.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { planApply } from '../../domain/plans/service/apply.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
-import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/services/plan/roll.ts';
+import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/plans/service/roll.ts';
 import {
   secretNamesInKeys,
   withSecretVersion,

@@ -2,16 +2,16 @@ import fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planServiceChange } from '../../domain/services/plan/change.ts';
+import { planServiceChange } from '../../domain/plans/service/change.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
-import { planSurgeSteps } from '../../domain/services/plan/rollout-settings.ts';
+import { planSurgeSteps } from '../../domain/plans/service/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import {
   planRoll,
   rollOptionsSchema,
   formatRollPlan,
   type RollRequest,
-} from '../../domain/services/plan/roll.ts';
+} from '../../domain/plans/service/roll.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseStoredDocument } from '../../domain/store/formats.ts';

@@ -6,7 +6,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/services/plan/roll.ts';
+import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/plans/service/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { systemdServicePauseContainer } from '../../domain/services/kubernetes/unit.ts';
 import { someWorkers } from './workers.ts';

@@ -13,9 +13,9 @@ import {
   serviceChangeText,
   planServiceChange,
   type ServiceChange,
-} from '../../domain/services/plan/change.ts';
+} from '../../domain/plans/service/change.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
 import {
   servicePodSettingsOf,

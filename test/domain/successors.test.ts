@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { placeService } from '../../domain/services/plan/placement.ts';
+import { placeService } from '../../domain/services/spec/placement.ts';
 import {
   isEligibleNode,
   successorsAfterChange,

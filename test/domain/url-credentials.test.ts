@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 import { InvalidInput, NotYet } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { specDifferenceLines } from '../../domain/services/plan/difference.ts';
+import { specDifferenceLines } from '../../domain/services/spec/difference.ts';
 import { hasUrlCredentials, redactUrls, withoutCredentials } from '../../domain/text/url-credentials.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { httpProxySchema } from '../../domain/zone/spec/fields.ts';

@@ -1,4 +1,4 @@
-import type { WorkerNode } from '../../domain/services/plan/placement.ts';
+import type { WorkerNode } from '../../domain/services/spec/placement.ts';
 
 /** Worker nodes that are spread round-robin over three availability zones. */
 export const someWorkers = (count: number, groups: readonly string[] = []): WorkerNode[] =>

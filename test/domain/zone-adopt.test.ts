@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planAdoption, type AdoptionInput, type ListedResource } from '../../domain/zone/operations/adopt.ts';
+import { planAdoption, type AdoptionInput, type ListedResource } from '../../domain/plans/zone/adopt.ts';
 import {
   withManifestEntry,
   withoutManifestEntries,

@@ -8,7 +8,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../../domain/zone/layout/facts.ts';
-import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
+import { planZone, type ZonePlan } from '../../domain/plans/zone/create.ts';
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 

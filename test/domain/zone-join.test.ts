@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dependencyLayers } from '../../domain/plan.ts';
-import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/operations/join.ts';
+import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/plans/node/join.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import {
   zoneOverview,
@@ -10,8 +10,8 @@ import {
   withManifestEntry,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
-import { planMachineRemoval } from '../../domain/zone/operations/remove.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
+import { planMachineRemoval } from '../../domain/plans/node/remove.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';

@@ -7,7 +7,7 @@ import {
   nextResourcesToDelete,
   planDestroy,
   SLOW_TO_DELETE_KINDS,
-} from '../../domain/zone/operations/destroy.ts';
+} from '../../domain/plans/zone/destroy.ts';
 import {
   zoneOverview,
   machineNames,

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
+import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { planMigration, type MigrateRequest } from '../../domain/zone/operations/migrate.ts';
+import { planMigration, type MigrateRequest } from '../../domain/plans/zone/migrate.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 

@@ -3,19 +3,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertNoCidrOverlap } from '../../planning/zones/placement.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { planUpgrade } from '../../domain/upgrade.ts';
+import { planUpgrade } from '../../domain/plans/zone/upgrade.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
-import { planJoin } from '../../domain/zone/operations/join.ts';
-import { labelsText } from '../../domain/zone/operations/label.ts';
+import { planJoin } from '../../domain/plans/node/join.ts';
+import { labelsText } from '../../domain/plans/node/label.ts';
 import {
   withManifestEntry,
   withoutManifestEntries,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
-import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
+import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { labelAndTagLines, ingressRuleLines } from '../../domain/zone/operations/print-plan.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { labelAndTagLines, ingressRuleLines } from '../../domain/plans/zone/print-plan.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { evaluatePolicies, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
 import { activeZone } from '../decisions/zones.ts';

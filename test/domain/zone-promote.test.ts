@@ -11,7 +11,7 @@ import {
   oldRecordsTtlSeconds,
   dnsNamesPointingAtZone,
   planPromotion,
-} from '../../domain/zone/operations/promote.ts';
+} from '../../domain/plans/zone/promote.ts';
 import { activeZone } from './zone-fixtures.ts';
 
 const ENVIRONMENT = 'prod.example.com';

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planLabels } from '../../domain/zone/operations/label.ts';
+import { planLabels } from '../../domain/plans/node/label.ts';
 import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { schedulingGroupsInLabels } from '../../domain/zone/spec/node-labels.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { planUpdate, summarizeUpdatePlan } from '../../domain/zone/operations/update.ts';
+import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
-import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 
 const medium = (count: number) => ({ instanceType: 't3.medium', count });
 const large = (count: number) => ({ instanceType: 'm6i.large', count });

@@ -8,7 +8,7 @@ import {
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
 import { longRunningObjects } from '../../domain/zone/kubernetes/readiness.ts';
-import { planUpgrade } from '../../domain/upgrade.ts';
+import { planUpgrade } from '../../domain/plans/zone/upgrade.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { recordedService } from './recorded-service.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';

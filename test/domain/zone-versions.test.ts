@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone, zoneSpec } from './zone-fixtures.ts';
 

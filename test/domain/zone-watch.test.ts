@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { decideReplacement, mergeDownMachineObservations } from '../../domain/zone/operations/watch.ts';
+import { decideReplacement, mergeDownMachineObservations } from '../../domain/zone/automation/watch.ts';
 import { NO_INSTANCE_STATE, findDownMachines, type DownMachine } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');

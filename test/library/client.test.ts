@@ -19,7 +19,7 @@ import {
   type Zonewright,
 } from '../../clients/library/index.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { serializeServicesSpec, servicesSchema } from '../../domain/services/spec/spec.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';

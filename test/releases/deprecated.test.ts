@@ -33,12 +33,12 @@ import {
   buildChangeRequest,
   planServiceChangeOrThrow,
   type ServiceChange,
-} from '../../domain/services/plan/change.ts';
+} from '../../domain/plans/service/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { withImpliedLockManagerQueue } from '../../workers/compat/deprecated-hosts.ts';
 import { inActivity } from '../activities/run-handler.ts';
 import { createTestUser } from '../cli/cli.ts';

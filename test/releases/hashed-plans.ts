@@ -1,11 +1,11 @@
 /** One plan of each kind whose hash covers steps. Together they have every summary that has been reworded. */
-import { planners } from '../../domain/planners.ts';
+import { planners } from '../../domain/plans/planners.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { withReleasedHash } from '../../domain/plan-hash.ts';
+import { withReleasedHash } from '../../domain/plans/hash.ts';
 
 const settings = {
   director: { instanceType: 't3.medium', count: 3, etcdVolume: { sizeGib: 10 } },

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
-import { withReleasedHash, hashPlan } from '../../domain/plan-hash.ts';
+import { withReleasedHash, hashPlan } from '../../domain/plans/hash.ts';
 import { withDeprecatedServiceChangeFields } from '../../planning/compat/json-fields.ts';
-import { type PlannerDependencies, planners } from '../../domain/planners.ts';
-import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { type PlannerDependencies, planners } from '../../domain/plans/planners.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';

@@ -58,13 +58,13 @@ import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/layout.ts';
 import { resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import {
   storedZoneWatchInputSchema,
   zoneWatchStoreKey,
   serializeZoneWatch,
-} from '../../domain/zone/operations/watch.ts';
+} from '../../domain/zone/automation/watch.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readRecordedRun, type RecordedRun } from './recorded-run.ts';

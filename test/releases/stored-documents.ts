@@ -32,7 +32,7 @@ import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { revisionsSchema } from '../../domain/services/state/revisions.ts';
 import { storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
-import { storedZoneWatchInputSchema } from '../../domain/zone/operations/watch.ts';
+import { storedZoneWatchInputSchema } from '../../domain/zone/automation/watch.ts';
 import { attachedClusterSchema, attachmentSchema } from '../../domain/attached-cluster.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */

@@ -24,7 +24,7 @@ import { readSamples } from './stored-documents.ts';
 import { readAsStatefulSets as readManifests } from '../services/manifest-fixtures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { readBundle } from '../../activities/compat/stateful-set-manifests/bundles.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { issuerKeysHandler } from '../../activities/pki/issuer-keys-handler.ts';
 import { readAttachedCluster } from '../../activities/cloud/store/attached-clusters.ts';

@@ -29,9 +29,9 @@ import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
-import { formatServicesApplyPlan, planApply, type ApplyPlan } from '../../domain/services/plan/apply.ts';
+import { formatServicesApplyPlan, planApply, type ApplyPlan } from '../../domain/plans/service/apply.ts';
 import type { RunningService } from '../../domain/services/state/record.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isJsonObject, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
@@ -40,7 +40,7 @@ import {
   zoneManifestSchema,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
-import { requireProvenSnapshot } from '../../domain/zone/operations/restore.ts';
+import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';

@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { withTemporal } from '../../connections/session.ts';
 import { DAY } from '../../domain/durations.ts';
-import { spotWatchWorkflowId } from '../../domain/zone/operations/spot.ts';
+import { spotWatchWorkflowId } from '../../domain/zone/automation/spot.ts';
 import { awsProxy, good, until } from '../system/cli.ts';
 import { machinesOf, powerCut } from '../system/machines.ts';
 import { startBeforeWindow } from '../zone/node-operations/waves.ts';

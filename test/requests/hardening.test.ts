@@ -11,9 +11,9 @@ import { prepareCreateZoneFromSpec } from '../../planning/operations/create-zone
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { readAuditLog } from '../../clients/zones/audit-log.ts';
-import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/image/plan.ts';
+import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
 import { auditLogPrefix, auditObjectSuffix, auditObjectTime } from '../../domain/store/audit-log.ts';
-import type { UpdatePlan } from '../../domain/zone/operations/update.ts';
+import type { UpdatePlan } from '../../domain/plans/zone/update.ts';
 import { withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';

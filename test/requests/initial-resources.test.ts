@@ -15,7 +15,7 @@ import {
   initialResourcesSchema,
   type RenderedResources,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 

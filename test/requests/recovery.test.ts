@@ -17,7 +17,7 @@ import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { planners } from '../../domain/planners.ts';
+import { planners } from '../../domain/plans/planners.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

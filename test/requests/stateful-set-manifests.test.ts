@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { readServices as readFile, withContainerImages } from '../../planning/services/read-services.ts';
 import {
   application,

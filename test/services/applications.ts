@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { planServiceRelease } from '../../domain/applications/plan.ts';
+import { planServiceRelease } from '../../domain/plans/application/plan.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { formatServicesApplyPlan, planApply } from '../../domain/services/plan/apply.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { serializeServicesSpec, servicesSchema } from '../../domain/services/spec/spec.ts';
 import { withApplications, withServiceNames } from '../../planning/applications/in-zone.ts';
 import { compareWithZone } from '../../planning/applications/live-plan.ts';
@@ -17,7 +17,7 @@ import type { V1Pod, V1PodList } from '@kubernetes/client-node';
 import type { WorkflowHandle } from '@temporalio/client';
 import type { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import type { ServiceHarness } from './harness.ts';
-import type { DesiredService } from '../../domain/services/plan/change.ts';
+import type { DesiredService } from '../../domain/plans/service/change.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 
 type Objects = readonly object[];

@@ -9,7 +9,7 @@ import { nodeQueries } from '../../activities/node/node-queries.ts';
 import { stopAbandonedStandIns } from '../../activities/service/stop-stand-ins.ts';
 import { listStandIns, serves } from '../../activities/service/stand-in-sets.ts';
 import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
-import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import {
   handlerRunner,

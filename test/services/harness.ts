@@ -13,16 +13,16 @@ import type { LockRequest } from '../../domain/lock/leases.ts';
 import { LOCK_MANAGER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { planApply } from '../../domain/services/plan/apply.ts';
+import { planApply } from '../../domain/plans/service/apply.ts';
 import {
   buildChangeRequest,
   planServiceChangeOrThrow,
   type DesiredService,
-} from '../../domain/services/plan/change.ts';
-import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import type { WorkerNode } from '../../domain/services/plan/placement.ts';
+} from '../../domain/plans/service/change.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
+import type { WorkerNode } from '../../domain/services/spec/placement.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import type { RollOptions } from '../../domain/services/plan/roll.ts';
+import type { RollOptions } from '../../domain/plans/service/roll.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';

@@ -8,7 +8,7 @@ import { after, before, suite, test } from 'node:test';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
-import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
+import type { AdoptionPlan } from '../../domain/plans/zone/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { sharedSandbox } from '../zone/shared-zone.ts';

@@ -9,7 +9,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { eventually } from '../waiting.ts';
 import { kubectl, type Machine, machinesOf, powerCut } from './machines.ts';
 import type { OldRelease } from './old-release.ts';

@@ -17,7 +17,7 @@ import { findOperationRecord } from '../../clients/operations/records.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
-import { planUpdate } from '../../domain/zone/operations/update.ts';
+import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';

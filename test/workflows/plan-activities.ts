@@ -4,7 +4,7 @@ import type { WriteTextPageInput } from '../../activities/store/store-mutations.
 import type { PlanStore } from '../../activities/cloud/store/plans.ts';
 import { planQueries } from '../../activities/operation/plan-queries.ts';
 import { storeKeyOfTextPage } from '../../domain/store/operation-text.ts';
-import type { PlannerDependencies } from '../../domain/planners.ts';
+import type { PlannerDependencies } from '../../domain/plans/planners.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

@@ -5,7 +5,7 @@ import { after, before, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { planMutations } from '../../activities/operation/plan-mutations.ts';
 import type { MachineConfigInput } from '../../domain/machine-config.ts';
-import { planZone } from '../../domain/zone/operations/create.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

@@ -18,7 +18,7 @@ import {
   ZONE_WATCH_WORKFLOW_TYPE,
   zoneWatchWorkflowId,
   type ZoneWatchStatus,
-} from '../../domain/zone/operations/watch.ts';
+} from '../../domain/zone/automation/watch.ts';
 import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../waiting.ts';
 import {

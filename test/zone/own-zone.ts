@@ -11,7 +11,7 @@ import type { ClusterComponentHealth } from '../../domain/zone/state/health.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { startHttpLoadGenerator, type LoadGenerator, type LoadTestReport } from '../../sandbox/load/load.ts';
 import { mergeLoadTestReports } from '../../sandbox/load/merge-reports.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';

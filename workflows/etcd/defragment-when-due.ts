@@ -10,7 +10,7 @@ import { isDueForDefragmentation } from '../../domain/etcd/upkeep.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { InputOf, StartInput } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
-import { etcdMaintenanceId } from '../../domain/zone/operations/maintain-etcd.ts';
+import { etcdMaintenanceId } from '../../domain/plans/etcd/maintain-etcd.ts';
 import { inspectEtcdUsage } from './inspect-usage.ts';
 
 /** Patch id. Older scheduled backups end without looking at etcd's size. */

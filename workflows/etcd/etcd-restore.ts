@@ -17,9 +17,9 @@
 import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
-import type { PlannerResult } from '../../domain/planners.ts';
+import type { PlannerResult } from '../../domain/plans/planners.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { etcdRevisionBumpForRestore } from '../../domain/zone/operations/restore.ts';
+import { etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { finishEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../manifest/joins.ts';

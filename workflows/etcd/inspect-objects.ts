@@ -6,7 +6,7 @@ import { scopeOf } from '../../domain/approvals/scope.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import type { ObjectRestorePlan } from '../../domain/objects/plan.ts';
+import type { ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.ts';
 import type { UserObjects } from '../../domain/objects/summary.ts';
 import { objectRestoreRequest } from '../../domain/operations/objects.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';

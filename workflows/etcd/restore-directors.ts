@@ -9,7 +9,7 @@ import {
   directorsToStop,
   stopInstanceStepId,
   type RestorePlan,
-} from '../../domain/zone/operations/restore.ts';
+} from '../../domain/plans/etcd/restore.ts';
 import { formerEtcdVolumeStep, type ObservedMachine } from '../../domain/zone/state/control-plane.ts';
 import {
   manifestKey,

@@ -5,7 +5,7 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import { nodeAdmission } from '../../domain/resources/node-admission.ts';
 import { nodeAdmissionStepId } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
 import { readManifestEntries } from '../manifest/resources.ts';

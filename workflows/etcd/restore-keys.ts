@@ -1,6 +1,6 @@
 /** Updates a restored cluster whose backup is older than a key rotation. */
 import { MINUTE } from '../../domain/durations.ts';
-import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 /**

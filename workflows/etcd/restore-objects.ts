@@ -11,7 +11,7 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { WriteOutcome } from '../../activities/objects/write.ts';
 import { truncateMiddle } from '../../domain/failures/failure.ts';
-import { skippedCount, type ObjectRestorePlan } from '../../domain/objects/plan.ts';
+import { skippedCount, type ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.ts';
 import type { ObjectSource } from '../../domain/objects/source.ts';
 import { objectListText, type ObjectList, type RestoreObjectsResult } from '../../domain/objects/summary.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';

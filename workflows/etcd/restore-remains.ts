@@ -3,7 +3,7 @@ import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
-import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { readRecordedServices } from '../manifest/services.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';

@@ -2,7 +2,7 @@
 import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
+import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { takeBackup } from './etcd-backup-restore.ts';

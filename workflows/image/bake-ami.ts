@@ -18,7 +18,7 @@ import {
   BOOT_TEST_STEP,
   type BakePlan,
   withSharedProfile,
-} from '../../domain/image/plan.ts';
+} from '../../domain/plans/image/bake.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import type { Operation } from '../runtime/operation.ts';

@@ -6,7 +6,7 @@ import {
   changedDrill,
   changedRules,
   type BackupsChange,
-} from '../../domain/zone/operations/backup-settings.ts';
+} from '../../domain/plans/zone/backup-settings.ts';
 import { cadenceOf, type DrillSpec } from '../../domain/zone/spec/backups.ts';
 import type { Operation } from '../runtime/operation.ts';
 

@@ -10,7 +10,7 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { RewrittenSecrets } from '../../activities/etcd/secret-mutations.ts';
 import { MINUTE } from '../../domain/durations.ts';
-import type { SecretsEncryptionPlan } from '../../domain/zone/operations/encrypt-secrets.ts';
+import type { SecretsEncryptionPlan } from '../../domain/plans/zone/encrypt-secrets.ts';
 import { defragmentEtcd } from './defragment.ts';
 import { createManifestEditor } from './manifest.ts';
 import type { Operation } from '../runtime/operation.ts';

@@ -2,9 +2,9 @@
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
-import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import type { WorkerNodeBatch } from '../../domain/zone/operations/waves.ts';
+import type { WorkerNodeBatch } from '../../domain/plans/zone/waves.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { createManifestEditor } from './manifest.ts';

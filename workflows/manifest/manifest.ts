@@ -2,7 +2,7 @@
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
-import type { ResourceUpdate } from '../../domain/zone/operations/amend.ts';
+import type { ResourceUpdate } from '../../domain/zone/state/amend.ts';
 import {
   manifestKey,
   type ManifestEntry,

@@ -10,8 +10,8 @@
 import { sleep } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import type { PendingResources } from '../../domain/zone/kubernetes/resource-changes.ts';
-import { describeUpdatedResource, type ResourceUpdate } from '../../domain/zone/operations/amend.ts';
-import type { SettingsPlan } from '../../domain/zone/operations/update-settings.ts';
+import { describeUpdatedResource, type ResourceUpdate } from '../../domain/zone/state/amend.ts';
+import type { SettingsPlan } from '../../domain/plans/zone/update-settings.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanSection } from '../runtime/plan.ts';

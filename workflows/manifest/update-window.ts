@@ -4,8 +4,8 @@ import type { InputOf } from '../../domain/operations.ts';
 import {
   cannotContinueUpdate,
   REPLANNED_ASSUMPTIONS,
-} from '../../domain/zone/operations/update-assumptions.ts';
-import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
+} from '../../domain/plans/zone/update-assumptions.ts';
+import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';

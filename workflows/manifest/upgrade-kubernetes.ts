@@ -9,7 +9,7 @@ import {
   wayBackAfterUpgrade,
   wayBackBeforeUpgrade,
   type KubernetesUpgradePlan,
-} from '../../domain/zone/operations/upgrade-kubernetes.ts';
+} from '../../domain/plans/zone/upgrade-kubernetes.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from './manifest.ts';
 

@@ -8,7 +8,7 @@ import type { FailureType } from '../../domain/errors.ts';
 import { resolveOutputs, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { planResourceUpdate } from '../../domain/zone/operations/amend.ts';
+import { planResourceUpdate } from '../../domain/zone/state/amend.ts';
 import { balancerStep } from '../../domain/zone/steps/load-balancer-steps.ts';
 import {
   withBorderDnsRecords,

@@ -1,7 +1,7 @@
 import type { Kind } from '../../domain/resources/index.ts';
 import { kubernetesNodeStepId } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
-import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
+import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runUndos } from '../runtime/undo.ts';

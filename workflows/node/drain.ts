@@ -6,7 +6,7 @@ import {
   type BlockedPod,
   BEFORE_TERMINATION_MS,
 } from '../../domain/zone/kubernetes/drain.ts';
-import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
+import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';

@@ -5,7 +5,7 @@
  * 2. Commit point: record them in the manifest, which service placement reads.
  */
 import { operations } from '../../domain/operations.ts';
-import { labelsText, nodeLabelChangeStep, type LabelPlan } from '../../domain/zone/operations/label.ts';
+import { labelsText, nodeLabelChangeStep, type LabelPlan } from '../../domain/plans/node/label.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';

@@ -1,5 +1,5 @@
 import { MINUTE } from '../../domain/durations.ts';
-import { drainSteps, type RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { drainSteps, type RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';

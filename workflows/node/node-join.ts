@@ -9,7 +9,7 @@
  */
 import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
-import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import { addBorderToTraffic, checkRouterHealth } from './border.ts';

@@ -9,7 +9,7 @@
  * pause then waits until the new machine works.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
-import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
+import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { isConfirmedDown, findDownMachines } from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
@@ -30,7 +30,7 @@ import {
   type NodeRemoveResult,
 } from './remove-machine.ts';
 import { regainQuorum } from './regain-quorum.ts';
-import { isSpotPoolInstance } from '../../domain/zone/operations/spot-nodes.ts';
+import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';
 
 export interface NodeReplaceResult {
   readonly zone: string;

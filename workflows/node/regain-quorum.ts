@@ -7,8 +7,8 @@
  * A failure keeps the new machines and every volume. The next `node replace` plans from the directors that are still down.
  */
 import type { InputOf } from '../../domain/operations.ts';
-import type { NodeReplacePlan } from '../../domain/zone/operations/regain-quorum.ts';
-import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
+import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
+import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';

@@ -12,7 +12,7 @@ import {
   drainSteps,
   IRREVERSIBLE_REMOVAL_REASON,
   type RemovePlan,
-} from '../../domain/zone/operations/remove.ts';
+} from '../../domain/plans/node/remove.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';

@@ -1,8 +1,8 @@
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
-import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
-import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
+import type { RemovePlan } from '../../domain/plans/node/remove.ts';
+import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { createManifestEditor, type ManifestEditor } from '../manifest/manifest.ts';

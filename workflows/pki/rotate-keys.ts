@@ -18,7 +18,7 @@ import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { orderOf, remainingPhases, type Rotation } from '../../domain/pki/rotation.ts';
 import type { RotationPhase, RotationTarget } from '../../domain/pki/rotation-names.ts';
-import type { RotationPlan } from '../../domain/rotate-keys.ts';
+import type { RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { finishEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
 import { createManifestEditor } from '../manifest/manifest.ts';

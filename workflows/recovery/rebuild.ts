@@ -3,7 +3,7 @@ import { log, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import type { RestoreObjectsResult } from '../../domain/objects/summary.ts';
 import { chunksOf } from '../../domain/pagination.ts';
-import type { RecoveryOutline } from '../../domain/recovery/plan.ts';
+import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';

@@ -9,7 +9,7 @@
  * 5. Commit point, if the zone file has `backups`: schedule them.
  */
 import { operations, type ChildOperation, type InputOf } from '../../domain/operations.ts';
-import type { RecoveryOutline } from '../../domain/recovery/plan.ts';
+import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import { registerChildUndo, runChildOperation } from '../runtime/child-operations.ts';

@@ -20,7 +20,7 @@ import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
-import type { DrillOutline } from '../../domain/recovery/drill.ts';
+import type { DrillOutline } from '../../domain/plans/recovery/drill.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { markOperationApproved, obtainPlanApproval } from '../runtime/approval.ts';

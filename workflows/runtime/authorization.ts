@@ -19,7 +19,7 @@ import {
   type OperationDefinition,
   type OperationInput,
 } from '../../domain/operations/definition.ts';
-import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
+import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { AuthorizeControl, ControlSender } from './controls.ts';
 import {

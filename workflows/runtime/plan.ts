@@ -1,5 +1,5 @@
 import { splitIntoPages, type TextPage } from '../../domain/store/operation-text.ts';
-import type { PlannedOperation, PlannerResult, PlannerInput } from '../../domain/planners.ts';
+import type { PlannedOperation, PlannerResult, PlannerInput } from '../../domain/plans/planners.ts';
 import { storedPlanInputName, type PlanPath } from '../../domain/store/plan.ts';
 import { scheduleMutation, scheduleReadOnlyActivity, type MutationInput } from './activities.ts';
 import { writeTextToStoreInPages } from './stored-text.ts';

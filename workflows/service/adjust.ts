@@ -4,7 +4,7 @@ import {
   addedInstances,
   removedInstances,
   type InPlaceServiceChange,
-} from '../../domain/services/plan/change.ts';
+} from '../../domain/plans/service/change.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
@@ -20,7 +20,7 @@ import {
 import type { RollResult } from './roll.ts';
 import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
 import { STRICT_SOAK } from '../manifest/instance-history.ts';
-import { soakSecondsOf } from '../../domain/services/plan/rollout-settings.ts';
+import { soakSecondsOf } from '../../domain/plans/service/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import {
   serviceWaitOptions,

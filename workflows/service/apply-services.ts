@@ -14,7 +14,7 @@ import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
 import { extractInlineServicesSpec } from '../../domain/compat/deprecated-inputs.ts';
-import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
+import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/plans/service/apply.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { type Generation, generationsOf, runningServiceOf } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';

@@ -1,9 +1,9 @@
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import { hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
-import type { CanaryStep } from '../../domain/services/plan/rollout-settings.ts';
+import type { CanaryStep } from '../../domain/plans/service/rollout-settings.ts';
 
 /** Waits for the user's decision or the end of the canary's pause. Returns whether the roll continues. */
 export async function askAboutCanary(

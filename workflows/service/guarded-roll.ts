@@ -3,8 +3,8 @@ import { ActivityCancellationType, CancellationScope, sleep, TemporalFailure } f
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import type { CanaryStep, SurgeStep } from '../../domain/services/plan/rollout-settings.ts';
+import type { RollPlan } from '../../domain/plans/service/roll.ts';
+import type { CanaryStep, SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';

@@ -1,7 +1,7 @@
 /** Starts and stops a service's instances. */
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
-import { totalInstances } from '../../domain/services/plan/rollout-settings.ts';
+import { totalInstances } from '../../domain/plans/service/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import type { Operation } from '../runtime/operation.ts';

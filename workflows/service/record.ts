@@ -1,5 +1,5 @@
 import { CancellationScope } from '@temporalio/workflow';
-import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts';
+import type { InPlaceServiceChange } from '../../domain/plans/service/change.ts';
 import { needsCredentialOrSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import {
   credentialsOf,
@@ -9,7 +9,7 @@ import {
   type RecordedService,
 } from '../../domain/services/state/record.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { requireZoneLock } from '../runtime/early-approval.ts';

@@ -4,7 +4,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { type RollPlan, resizeRoll } from '../../domain/services/plan/roll.ts';
+import { type RollPlan, resizeRoll } from '../../domain/plans/service/roll.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';

@@ -20,7 +20,7 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { isRoll, queuedChangeHash, specOfQueuedChange } from '../../domain/services/plan/change.ts';
+import { isRoll, queuedChangeHash, specOfQueuedChange } from '../../domain/plans/service/change.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import {
   correctedRecord,
@@ -37,7 +37,7 @@ import { rollService, type RollResult } from './roll.ts';
 import { deliverAndValidateManifests, involvesManifests } from './compat/stateful-set-manifests.ts';
 import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
-import type { ServiceReleasePlan } from '../../domain/applications/plan.ts';
+import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>

@@ -14,9 +14,9 @@ import type {
 /* oxlint-enable no-unused-vars */
 import type { PlannedStep } from '../../domain/plan.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
-import { placementNodesText } from '../../domain/services/plan/placement.ts';
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts';
+import { placementNodesText } from '../../domain/services/spec/placement.ts';
+import type { RollPlan } from '../../domain/plans/service/roll.ts';
+import type { InPlaceServiceChange } from '../../domain/plans/service/change.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 

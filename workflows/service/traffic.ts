@@ -4,7 +4,7 @@ import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { DEFAULT_ERROR_THRESHOLD } from '../../domain/services/health/error-rates.ts';
-import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';

@@ -8,7 +8,7 @@
  * No step has an undo.
  */
 import { operations } from '../../domain/operations.ts';
-import { RESOURCE_KINDS_LISTABLE_BY_TAG } from '../../domain/zone/operations/adopt.ts';
+import { RESOURCE_KINDS_LISTABLE_BY_TAG } from '../../domain/plans/zone/adopt.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 

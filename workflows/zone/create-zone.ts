@@ -21,13 +21,13 @@ import type {
   DnsDelegationCheck,
   FinalZoneHealthCheck,
   ZonePlan,
-} from '../../domain/zone/operations/create.ts';
+} from '../../domain/plans/zone/create.ts';
 import {
   MAX_INITIAL_WORKER_NODES,
   needsWorkerNodeBatches,
   WORKER_NODE_BATCH_SIZE,
   type RemainingWorkerNodeBatches,
-} from '../../domain/zone/operations/waves.ts';
+} from '../../domain/plans/zone/waves.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem, makePlan } from '../runtime/plan.ts';
@@ -38,7 +38,7 @@ import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest
 import { createManifestWriter } from '../manifest/manifest.ts';
 import { applyResources } from '../manifest/apply-resources.ts';
 import { applyBackupsChange } from '../manifest/backup-settings.ts';
-import { hasSpotPool } from '../../domain/zone/operations/spot.ts';
+import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;

@@ -10,7 +10,7 @@ import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { storePrefixesWrittenByMachines, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
+import { storePrefixesWrittenByMachines, type DestroyStep } from '../../domain/plans/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';

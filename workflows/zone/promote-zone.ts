@@ -16,7 +16,7 @@ import {
   promotionText,
   promotionStep,
   type PromotePlan,
-} from '../../domain/zone/operations/promote.ts';
+} from '../../domain/plans/zone/promote.ts';
 import { healthCheckSteps, type Route53HealthCheck } from '../../domain/zone/dns/weights.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';

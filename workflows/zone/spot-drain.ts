@@ -8,7 +8,7 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { BEFORE_TERMINATION_MS, blockedPodsFingerprint } from '../../domain/zone/kubernetes/drain.ts';
 import { machineStepIdPrefix } from '../../domain/zone/layout/machine-names.ts';
-import { SPOT_NOTICE_MS, type InterruptedNode } from '../../domain/zone/operations/spot.ts';
+import { SPOT_NOTICE_MS, type InterruptedNode } from '../../domain/zone/automation/spot.ts';
 import {
   scheduleActivityWithLockLease,
   scheduleMutation,

@@ -20,7 +20,7 @@ import { HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { SPOT_BATCH_SIZE, type InterruptedNode } from '../../domain/zone/operations/spot.ts';
+import { SPOT_BATCH_SIZE, type InterruptedNode } from '../../domain/zone/automation/spot.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';

@@ -19,7 +19,7 @@ import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { chunksOf } from '../../domain/pagination.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { SPOT_BATCH_SIZE } from '../../domain/zone/operations/spot.ts';
+import { SPOT_BATCH_SIZE } from '../../domain/zone/automation/spot.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { activityFailureReason } from './watch-checks.ts';
 import { parseWatchInput } from './watch-state.ts';

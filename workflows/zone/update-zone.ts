@@ -18,9 +18,9 @@
  */
 import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { withEncryptSecrets } from '../../domain/zone/operations/encrypt-secrets.ts';
-import type { ZoneUpdatePlanSummary } from '../../domain/zone/operations/update.ts';
-import { WORKER_NODE_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
+import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
+import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
+import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
 import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
@@ -53,7 +53,7 @@ import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/re
 import { closedUntil } from '../runtime/maintenance-window.ts';
 import { checkEarlierWave, recordUncheckedWave } from '../manifest/unchecked-wave.ts';
 import { beginInWindow, resumeInWindow } from '../manifest/update-window.ts';
-import { hasSpotPool } from '../../domain/zone/operations/spot.ts';
+import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;

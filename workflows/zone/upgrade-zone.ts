@@ -15,7 +15,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { operations, type InputOf, type ChildOperation } from '../../domain/operations.ts';
-import type { UpgradePlan } from '../../domain/upgrade.ts';
+import type { UpgradePlan } from '../../domain/plans/zone/upgrade.ts';
 import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';

@@ -16,7 +16,7 @@ import {
   HEALTH_CHECK_MS_PER_MACHINE,
   type ClusterHealth,
 } from '../../domain/zone/state/health.ts';
-import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
+import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/automation/watch.ts';
 import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { ZoneWatchState } from './watch-state.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { autoReplaceRulesSchema, type ZoneWatchStatus } from '../../domain/zone/operations/watch.ts';
+import { autoReplaceRulesSchema, type ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { downMachineSchema, machineStateText } from '../../domain/zone/state/witnesses.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 

@@ -32,7 +32,7 @@ import {
   decideReplacement,
   mergeDownMachineObservations,
   type ReplacementDecision,
-} from '../../domain/zone/operations/watch.ts';
+} from '../../domain/zone/automation/watch.ts';
 import {
   UNRESPONSIVE_STATE,
   machineStateText,

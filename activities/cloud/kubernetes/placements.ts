@@ -5,7 +5,7 @@ import {
   servicePlacementLabelKey,
   servicesFromPlacementLabels,
 } from '../../../domain/zone/spec/node-labels.ts';
-import { workerFromLabels, type WorkerNode } from '../../../domain/services/plan/placement.ts';
+import { workerFromLabels, type WorkerNode } from '../../../domain/services/spec/placement.ts';
 import type { Placement } from '../../../domain/resources/service-placement.ts';
 import type { connectKubernetes } from './client.ts';
 import { undefinedIf404 } from './errors.ts';

@@ -3,7 +3,7 @@ import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
-import type { PlannedOperation, PlannerResult } from '../../../domain/planners.ts';
+import type { PlannedOperation, PlannerResult } from '../../../domain/plans/planners.ts';
 import type { StoredText } from '../../../domain/resources/instance.ts';
 import { storeKeyOfTextPage, type TextPageId } from '../../../domain/store/operation-text.ts';
 import { planKey } from '../../../domain/store/plan.ts';

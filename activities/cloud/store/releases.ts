@@ -10,7 +10,7 @@ import {
   type MachineZonewrightVersion,
   type MachineVersionSources,
 } from '../../../domain/zone/state/releases.ts';
-import { describeImageTags } from '../../../planning/account/ec2-readers.ts';
+import { describeImageTags } from '../../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../aws/clients.ts';
 import { readManifest } from './manifests.ts';
 import { readObject } from './objects.ts';

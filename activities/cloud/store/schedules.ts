@@ -8,7 +8,7 @@ import {
   storedZoneWatchInputSchema,
   zoneWatchStoreKey,
   type StoredZoneWatchInput,
-} from '../../../domain/zone/operations/watch.ts';
+} from '../../../domain/zone/automation/watch.ts';
 import { readObject, type S3ObjectLocation } from './objects.ts';
 
 /** Reads the stored settings of a zone's ZoneWatch workflow; undefined if the zone is not watched. */

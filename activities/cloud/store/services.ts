@@ -8,7 +8,7 @@ import {
 } from '../../../domain/services/state/record.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
-import { zoneStateOf, type ZoneState } from '../../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, type ZoneState } from '../../../domain/services/state/zone-state.ts';
 import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { manifestKey } from '../../../domain/zone/state/manifest.ts';
 import { readManifestOrThrow } from './manifests.ts';

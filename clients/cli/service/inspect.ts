@@ -3,8 +3,8 @@ import { formatTable } from '../../../planning/text/table.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
-import { displayedSpecDifferences } from '../../../domain/services/plan/difference.ts';
-import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
+import { displayedSpecDifferences } from '../../../domain/services/spec/difference.ts';
+import type { ZoneState } from '../../../domain/services/state/zone-state.ts';
 import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
 import { committedVersionOf } from '../../../domain/services/state/committed.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
@@ -73,7 +73,7 @@ async function history(output: Output, zone: string, name: string): Promise<void
   const { readRevisions } = await import('../../../planning/services/revisions.ts');
   const context = loadContext();
   const state = await readZoneState(context, zone);
-  const { servicesNamed } = await import('../../../domain/services/plan/zone-state.ts');
+  const { servicesNamed } = await import('../../../domain/services/state/zone-state.ts');
   const [service] = servicesNamed(state, name);
   const revisions = await readRevisions(context, state, service);
   const lines = revisions.map(({ revision, at, version, actor, reason, spec }, index) => {

@@ -43,7 +43,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { machineReleaseTableLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
-  const { secretsEncryptionWarnings } = await import('../../../domain/zone/operations/encrypt-secrets.ts');
+  const { secretsEncryptionWarnings } = await import('../../../domain/plans/zone/encrypt-secrets.ts');
   const { rotationWarnings } = await import('../../../domain/pki/rotation.ts');
   const { readBackupWarnings } = await import('../../schedules/backup-warnings.ts');
   const { readServiceLeftovers } = await import('../../services/leftovers.ts');

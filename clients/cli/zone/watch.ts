@@ -36,7 +36,7 @@ export function addWatchCommand(zone: CliCommand): void {
 
 async function watch(output: Output, name: string, { after, most, end }: Options): Promise<void> {
   const { parse } = await import('../../../domain/input/parse.ts');
-  const { autoReplaceRulesSchema } = await import('../../../domain/zone/operations/watch.ts');
+  const { autoReplaceRulesSchema } = await import('../../../domain/zone/automation/watch.ts');
   const { findActiveZone, findZone } = await import('../../../planning/zones/find-zone.ts');
   const { startZoneWatch, stopZoneWatch, autoReplaceRulesText } =
     await import('../../../planning/zones/watch.ts');

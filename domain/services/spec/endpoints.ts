@@ -1,6 +1,6 @@
 import { InvalidInput } from '../../errors.ts';
 import { parse } from '../../input/parse.ts';
-import type { ZoneState } from '../plan/zone-state.ts';
+import type { ZoneState } from '../state/zone-state.ts';
 import type { ServiceSpec } from './service.ts';
 import { servicesSchema, type ServicesSpec } from './spec.ts';
 

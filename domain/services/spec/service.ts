@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { DEFAULT_DRAIN_SECONDS } from '../../discovery/values.ts';
 import { schedulingGroupNameSchema, wholeNumber } from '../../zone/spec/fields.ts';
-import { ALL_WORKERS_GROUP } from '../plan/placement.ts';
+import { ALL_WORKERS_GROUP } from './placement.ts';
 import {
   containerSchema,
   healthCheckSpecSchema,

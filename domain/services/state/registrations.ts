@@ -1,5 +1,5 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { committedSpecOf, type ZoneState } from '../plan/zone-state.ts';
+import { committedSpecOf, type ZoneState } from './zone-state.ts';
 import type { OAuth2Client } from '../spec/oauth2.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 

@@ -1,6 +1,6 @@
 /** Works out the record and the routing of a service from the generations that a restore has brought back. */
-import { placementAfterNodeRemoval } from '../plan/placement.ts';
-import type { ZoneState } from '../plan/zone-state.ts';
+import { placementAfterNodeRemoval } from '../spec/placement.ts';
+import type { ZoneState } from './zone-state.ts';
 import { committedVersionOf, withCommittedVersion } from './committed.ts';
 import { credentialsOf, secretsOf, type Generation, type RecordedService } from './record.ts';
 import type { Revision } from './revisions.ts';

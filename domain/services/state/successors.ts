@@ -8,7 +8,7 @@ import {
   placementAfterNodeRemoval,
   workerNodesInGroup,
   type WorkerNode,
-} from '../plan/placement.ts';
+} from '../spec/placement.ts';
 import type { ServicesRecord } from './record.ts';
 
 type Placed = Pick<ServicesRecord, 'services' | 'successors'>;

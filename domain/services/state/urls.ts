@@ -1,4 +1,4 @@
-import type { ZoneState } from '../plan/zone-state.ts';
+import type { ZoneState } from './zone-state.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
 
 /** The URLs of a service from outside its zone. The first one needs no additional DNS record. */

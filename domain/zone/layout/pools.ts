@@ -8,7 +8,7 @@ import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { nodeAcceptsPods, labelsForSchedulingGroups } from '../spec/node-labels.ts';
-import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/replace.ts';
+import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../../plans/node/replace.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { DEFAULT_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
 import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';

@@ -9,7 +9,7 @@ import { ownerSchema } from '../../resources/resource.ts';
 import { declareStoredFormat } from '../../store/formats.ts';
 import { pendingResourcesSchema } from '../kubernetes/resource-changes.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
-import type { ZonePlan } from '../operations/create.ts';
+import type { ZonePlan } from '../../plans/zone/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
 import {
   directorOnEarlierMinor,

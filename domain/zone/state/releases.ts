@@ -4,7 +4,7 @@ import { AGENTS } from '../../agents.ts';
 import { chunksOf, BOUNDED_CONCURRENCY } from '../../pagination.ts';
 import { InvalidInput } from '../../errors.ts';
 import { imageEncryptionProblem } from '../../image/encryption-support.ts';
-import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/plan.ts';
+import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../plans/image/bake.ts';
 import { zoneStoreKeysOfMachine, machineSoftwareSchema, type MachineSoftware } from '../../machine-config.ts';
 import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';

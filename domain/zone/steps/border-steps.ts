@@ -2,7 +2,7 @@
 import type { PlanOf } from '../../resources/index.ts';
 import { hasWildcardRecord, PUBLIC_DNS_STEP } from '../dns/dns-steps.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
-import { planResourceUpdate, type ResourceUpdate } from '../operations/amend.ts';
+import { planResourceUpdate, type ResourceUpdate } from '../state/amend.ts';
 import { balancerStep, balancerPorts } from './load-balancer-steps.ts';
 import type { ManifestEntry } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';

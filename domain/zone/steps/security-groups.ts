@@ -27,7 +27,7 @@ import {
   type PlannedSecurityGroupRule,
   type SecurityGroupRuleSet,
 } from './rules.ts';
-import { isPlanningForReleasedClient } from '../../plan-hash.ts';
+import { isPlanningForReleasedClient } from '../../plans/hash.ts';
 import { portRangeOf, protocolOf, type EgressRule } from '../spec/outside-networks.ts';
 
 const ETCD_CLIENT = 2379;

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
 import { MANAGED_BY_LABEL } from '../../../domain/services/kubernetes/objects.ts';
-import { podNeedsOf } from '../../../domain/services/plan/zone-rules.ts';
+import { podNeedsOf } from '../../../domain/services/spec/zone-rules.ts';
 import { parseIn, refusal, type ManifestObject } from '../../applications/read.ts';
 import {
   indexWorkloads,

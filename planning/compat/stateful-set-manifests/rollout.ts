@@ -1,6 +1,6 @@
 /** Translates what a Deployment says about its rollout into the keys of a service. */
 import { z } from 'zod';
-import { defaultSoakSeconds } from '../../../domain/services/plan/rollout-settings.ts';
+import { defaultSoakSeconds } from '../../../domain/plans/service/rollout-settings.ts';
 import { unshareableClaimProblem, type PodTemplate } from '../../../domain/services/spec/deployment.ts';
 import { MAX_INSTANCES } from '../../../domain/services/spec/strategy.ts';
 import { wholeNumber } from '../../../domain/zone/spec/fields.ts';

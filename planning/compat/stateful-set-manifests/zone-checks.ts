@@ -1,6 +1,6 @@
 /** Asks a zone whether it can run the pods of services from manifests. */
 import { ClientError } from '../../../connections/errors.ts';
-import { isRoll, type ServiceChange } from '../../../domain/services/plan/change.ts';
+import { isRoll, type ServiceChange } from '../../../domain/plans/service/change.ts';
 import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
 import type { LookAtPodTemplates } from '../../../workflows/index.ts';

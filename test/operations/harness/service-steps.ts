@@ -2,8 +2,8 @@
 import { readZoneState } from '../../../planning/zones/zone-state.ts';
 import { uploadServicesSpec } from '../../../planning/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
-import { planApply } from '../../../domain/services/plan/apply.ts';
-import { planRoll, rollOptionsSchema } from '../../../domain/services/plan/roll.ts';
+import { planApply } from '../../../domain/plans/service/apply.ts';
+import { planRoll, rollOptionsSchema } from '../../../domain/plans/service/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../../domain/services/spec/service.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import type { Laboratory } from './laboratory.ts';

@@ -7,22 +7,22 @@ import { listRecordSets } from '../../../planning/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../planning/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
-import { planMigration } from '../../../domain/zone/operations/migrate.ts';
-import { planJoin, type JoiningRole } from '../../../domain/zone/operations/join.ts';
+import { planMigration } from '../../../domain/plans/zone/migrate.ts';
+import { planJoin, type JoiningRole } from '../../../domain/plans/node/join.ts';
 import { selectorForMachineResources } from '../../../domain/zone/layout/machine-names.ts';
-import { planLabels } from '../../../domain/zone/operations/label.ts';
+import { planLabels } from '../../../domain/plans/node/label.ts';
 import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
 import {
   zoneOverview,
   selectManifestEntries,
   resourceRefsByStep,
 } from '../../../domain/zone/state/manifest.ts';
-import { requireEnvironmentHostedZoneId, planPromotion } from '../../../domain/zone/operations/promote.ts';
-import { planMachineRemoval } from '../../../domain/zone/operations/remove.ts';
-import { planMachineReplacement } from '../../../domain/zone/operations/replace.ts';
-import { planRestore } from '../../../domain/zone/operations/restore.ts';
-import { planUpdate } from '../../../domain/zone/operations/update.ts';
-import { planWipe } from '../../../domain/zone/operations/wipe.ts';
+import { requireEnvironmentHostedZoneId, planPromotion } from '../../../domain/plans/zone/promote.ts';
+import { planMachineRemoval } from '../../../domain/plans/node/remove.ts';
+import { planMachineReplacement } from '../../../domain/plans/node/replace.ts';
+import { planRestore } from '../../../domain/plans/etcd/restore.ts';
+import { planUpdate } from '../../../domain/plans/zone/update.ts';
+import { planWipe } from '../../../domain/plans/zone/wipe.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { LOST_ZONE } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
@@ -30,8 +30,8 @@ import { kubectl, machinesOf } from '../../system/machines.ts';
 import { createStrayVpc } from '../../system/stray-vpc.ts';
 import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
-import { planRotation } from '../../../domain/rotate-keys.ts';
-import { planEtcdMaintenance } from '../../../domain/zone/operations/maintain-etcd.ts';
+import { planRotation } from '../../../domain/plans/pki/rotate-keys.ts';
+import { planEtcdMaintenance } from '../../../domain/plans/etcd/maintain-etcd.ts';
 
 export interface ZoneRow {
   readonly name: string;

@@ -3,14 +3,14 @@ import { ActivityCancellationType, CancellationScope, sleep, TemporalFailure } f
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
 import type { Shift } from '../../../activities/application/traffic.ts';
 import type { ReleaseWatch } from '../../../activities/service/soak.ts';
-import type { ReleasedService, ReleasePlan } from '../../../domain/applications/plan.ts';
+import type { ReleasedService, ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import { startsNewPods, type DeploymentChange, type Release } from '../../../domain/applications/release.ts';
 import { blockOfTemplate, WHOLE_DEPLOYMENT } from '../../../domain/discovery/deployment-pods.ts';
 import { MAX_DURATION_MS } from '../../../domain/durations.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import { DEFAULT_ERROR_THRESHOLD } from '../../../domain/services/health/error-rates.ts';
 import { servicePodSettingsOf } from '../../../domain/services/kubernetes/shape.ts';
-import type { CanaryStep } from '../../../domain/services/plan/rollout-settings.ts';
+import type { CanaryStep } from '../../../domain/plans/service/rollout-settings.ts';
 import { scheduleReadOnlyActivity } from '../../runtime/activities.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { pollingOptions } from '../../runtime/retries.ts';

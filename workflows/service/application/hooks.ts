@@ -1,4 +1,4 @@
-import type { ReleasePlan } from '../../../domain/applications/plan.ts';
+import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import type { HookPhase, Release } from '../../../domain/applications/release.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { releaseWaitOptions } from './waits.ts';

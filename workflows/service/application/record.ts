@@ -1,5 +1,5 @@
 /** Keeps the zone's `services.json` up to date during a release. All services of the application change in one write. */
-import type { ReleasePlan } from '../../../domain/applications/plan.ts';
+import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import type { LivePlan } from '../../../domain/applications/release.ts';
 import { WHOLE_DEPLOYMENT } from '../../../domain/discovery/deployment-pods.ts';
 import { committedVersionOf } from '../../../domain/services/state/committed.ts';

@@ -8,7 +8,7 @@
  * 5. Commit point: delete what the manifests no longer have, and record the revision of each service.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
-import { changesRecord, type ReleasePlan } from '../../../domain/applications/plan.ts';
+import { changesRecord, type ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import {
   changesCluster,
   RELEASES_APPLICATIONS,

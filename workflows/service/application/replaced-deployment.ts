@@ -1,5 +1,5 @@
 import type { Release } from '../../../domain/applications/release.ts';
-import type { RollPlan } from '../../../domain/services/plan/roll.ts';
+import type { RollPlan } from '../../../domain/plans/service/roll.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { serviceWaitOptions } from '../waits.ts';
 

@@ -1,8 +1,8 @@
 /** Takes all Deployments of a release to their new version together, and all back if one of them fails. */
 import { TemporalFailure } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
-import { canaryStepsOf } from '../../../domain/applications/canary.ts';
-import type { ReleasedService, ReleasePlan } from '../../../domain/applications/plan.ts';
+import { canaryStepsOf } from '../../../domain/plans/application/canary.ts';
+import type { ReleasedService, ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import {
   startsNewPods,
   type DeploymentChange,
@@ -11,7 +11,7 @@ import {
 } from '../../../domain/applications/release.ts';
 import { isEqualJson } from '../../../domain/hash.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
-import { soakSecondsOf, type CanaryStep } from '../../../domain/services/plan/rollout-settings.ts';
+import { soakSecondsOf, type CanaryStep } from '../../../domain/plans/service/rollout-settings.ts';
 import { hashPlanAndRunForQuestionId } from '../../runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../../runtime/operation.ts';
 import { createDeclinedFailure } from '../../runtime/questions.ts';

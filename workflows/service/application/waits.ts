@@ -1,4 +1,4 @@
-import type { ReleasePlan } from '../../../domain/applications/plan.ts';
+import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import { MINUTE } from '../../../domain/durations.ts';
 import type { OperationWaitOptions } from '../../runtime/operation.ts';
 import { serviceWaitOptions } from '../waits.ts';

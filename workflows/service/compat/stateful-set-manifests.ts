@@ -2,7 +2,7 @@
 import type { ServiceDescription } from '../../../activities/service/describe.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
-import type { ServiceChange } from '../../../domain/services/plan/change.ts';
+import type { ServiceChange } from '../../../domain/plans/service/change.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { applyPlan } from '../../runtime/steps.ts';
 import { serviceWaitOptions } from '../waits.ts';

@@ -1,0 +1,240 @@
+/** Groups the services that are Deployments into releases. A border then compares each release with the cluster. */
+import { assertUsableNamespace, withCurrentApplication } from '../../compat/stateful-set-manifests.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
+import type { ListedObject } from '../../resources/service-objects.ts';
+import {
+  servicePodSettingsOf,
+  serviceVersionOf,
+  type ServiceDefinition,
+} from '../../services/kubernetes/shape.ts';
+import {
+  assertServiceCanRun,
+  desiredInstanceCount,
+  routingDefinitionWithFqdns,
+  type RollOptions,
+} from '../service/roll.ts';
+import { buildChangeRequest, type DesiredService } from '../service/change.ts';
+import type { ZoneState } from '../../services/state/zone-state.ts';
+import {
+  applicationOf,
+  containersOf,
+  objectKey,
+  type ServiceDeployment,
+} from '../../services/spec/deployment.ts';
+import type { ServiceSpec } from '../../services/spec/service.ts';
+import type { ServicesSpec } from '../../services/spec/spec.ts';
+import { committedVersionOf } from '../../services/state/committed.ts';
+import type { RecordedService } from '../../services/state/record.ts';
+import type { DeploymentTarget, ReleaseRequest, RemovedDeployment } from '../../applications/release.ts';
+
+export interface ReleasedService {
+  readonly service: string;
+  readonly spec: ServiceSpec;
+  readonly version: string;
+  readonly definition: ServiceDefinition;
+  readonly definedAs?: ServiceDefinition | undefined;
+  /** True if the zone's record has this spec as committed. */
+  readonly isRecorded: boolean;
+}
+
+/** Plain JSON. */
+export interface ReleasePlan {
+  readonly zone: string;
+  readonly request: ReleaseRequest;
+  readonly services: readonly ReleasedService[];
+  /** The application's services that are left out, although the objects beside them change. */
+  readonly superseded: readonly string[];
+  readonly options: RollOptions;
+}
+
+export interface ReleasesRequest {
+  readonly ground: ZoneState;
+  /** Those that are not Deployments are ignored. */
+  readonly services: ServicesSpec;
+  /** Recorded services to remove. Those that are not Deployments are ignored. */
+  readonly removed?: readonly string[] | undefined;
+  readonly options: RollOptions;
+  /** Set if the services come from a file, whose other objects are applied even if they have not changed. */
+  readonly isApply?: boolean | undefined;
+  readonly isRollback?: boolean | undefined;
+  readonly restart?: boolean | undefined;
+  /** By service, the number of pods in the zone that this one replaces. */
+  readonly inheritedCounts?: Readonly<Record<string, number>> | undefined;
+}
+
+/** True if a service with this spec is released as a Deployment. */
+export const isReleased = (spec: ServiceSpec, recorded: RecordedService | undefined): boolean =>
+  applicationOf(withCurrentApplication(spec, recorded?.spec)) !== undefined;
+
+type Named = readonly [service: string, spec: ServiceSpec & { readonly from: ServiceDeployment }];
+
+/** @throws {InvalidInput} if the zone cannot run a service */
+export function planReleases(request: ReleasesRequest): ReleasePlan[] {
+  const { recorded } = request.ground;
+  const named = Object.entries(request.services)
+    .map(([service, spec]) => [service, withRecordedMarks(request, spec, recorded[service]?.spec)] as const)
+    .filter((entry): entry is Named => applicationOf(entry[1]) !== undefined)
+    .toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const removed = (request.removed ?? []).filter((service) => applicationOf(recorded[service]?.spec));
+  const [wanted, going] = [
+    Map.groupBy(named, ([, spec]) => applicationOf(spec) ?? ''),
+    Map.groupBy(removed, (service) => applicationOf(recorded[service]?.spec) ?? ''),
+  ];
+  return [...new Set([...wanted.keys(), ...going.keys()])].toSorted().flatMap((application) => {
+    // After "--only", the services of one application have different bundles. The latest has the other objects.
+    const groups = [...Map.groupBy(wanted.get(application) ?? [], ([, { from }]) => from.bundle).values()];
+    const [latest = [], ...earlier] = groups.toSorted(
+      (a, b) => Number(isSuperseded(a)) - Number(isSuperseded(b)),
+    );
+    return [
+      planRelease(request, application, latest, going.get(application) ?? []),
+      ...earlier.map((group) =>
+        planRelease({ ...request, isApply: false }, application, group, [], 'deployments'),
+      ),
+    ];
+  });
+}
+
+/** Only an apply makes a bundle the application's latest again. */
+function withRecordedMarks(
+  { isApply }: ReleasesRequest,
+  wanted: ServiceSpec,
+  recorded: ServiceSpec | undefined,
+): ServiceSpec {
+  const spec = withCurrentApplication(wanted, recorded);
+  const staysSuperseded =
+    !isApply && recorded?.from?.isSuperseded && recorded.from.bundle === spec.from?.bundle;
+  return staysSuperseded && spec.from ? { ...spec, from: { ...spec.from, isSuperseded: true } } : spec;
+}
+
+const isSuperseded = (group: readonly Named[]): boolean => group.every(([, { from }]) => from.isSuperseded);
+
+function scopeOf({ ground, isApply }: ReleasesRequest, group: readonly Named[]): ReleaseRequest['scope'] {
+  if (group.some(([, { from }]) => from.isRestored)) return 'routing';
+  const hasNewBundle = group.some(
+    ([service, { from }]) => from.bundle !== ground.recorded[service]?.spec.from?.bundle,
+  );
+  return (isApply || hasNewBundle) && !isSuperseded(group) ? 'application' : 'deployments';
+}
+
+function planRelease(
+  whole: ReleasesRequest,
+  application: string,
+  group: readonly Named[],
+  removed: readonly string[],
+  scope = scopeOf(whole, group),
+): ReleasePlan {
+  const { ground, options, restart = false, isRollback = false } = whole;
+  const covered = new Set([...group.map(([service]) => service), ...removed]);
+  const others = Object.entries(ground.recorded).filter(
+    ([service, { spec }]) => applicationOf(spec) === application && !covered.has(service),
+  );
+  const bundle = group[0]?.[1].from.bundle;
+  const hasAllObjects = group.length === 0 || (scope === 'application' && !group[0]?.[1].from.isTemplateOnly);
+  const services = group.map((entry) => releasedService(whole, entry));
+  const staying = others.flatMap(([, { spec }]) => spec.from?.objects ?? []);
+  const request: ReleaseRequest = {
+    application,
+    bundle,
+    scope,
+    deployments: group.map((entry) => targetOf(whole, entry, scope)),
+    removed: removed.map((service) => removedDeployment(service, ground.recorded[service]?.spec, staying)),
+    isComplete: others.length === 0 && hasAllObjects,
+    formerObjects: group.flatMap(([service]) => formerObjectsOf(ground.recorded[service])),
+    restart,
+    isRollback,
+    rules: { images: ground.images, hostVolumes: ground.hostVolumes },
+  };
+  const superseded = others.filter(([, { spec }]) => scope === 'application' && spec.from?.bundle !== bundle);
+  return {
+    zone: ground.zone,
+    request,
+    services,
+    superseded: superseded.map(([service]) => service),
+    options,
+  };
+}
+
+function releasedService({ ground, options }: ReleasesRequest, [service, spec]: Named): ReleasedService {
+  const recorded = ground.recorded[service];
+  const request = buildChangeRequest(ground, { service, spec, options }, undefined);
+  assertUsableNamespace(service, spec, recorded?.spec);
+  assertServiceCanRun(request);
+  return {
+    service,
+    spec,
+    version: serviceVersionOf(servicePodSettingsOf(spec)),
+    definition: routingDefinitionWithFqdns(service, spec, request.domain),
+    definedAs: recorded?.definition,
+    isRecorded: recorded?.committed === undefined && isEqualJson(spec, recorded?.spec),
+  };
+}
+
+function targetOf(
+  { ground, restart, inheritedCounts }: ReleasesRequest,
+  [service, spec]: Named,
+  scope: ReleaseRequest['scope'],
+): DeploymentTarget {
+  const { name, namespace, template, replicas, isTemplateOnly } = spec.from;
+  const [shape, before] = [servicePodSettingsOf(spec), ground.recorded[service]?.spec.from];
+  const onlyReplacesPods =
+    before?.replicas === replicas && (restart || !isEqualJson(before?.template, template));
+  return {
+    service,
+    name,
+    namespace,
+    version: serviceVersionOf(shape),
+    images: Object.fromEntries(containersOf(template.spec).map((one) => [one.name, one.image])),
+    replicas: spec.num_instances === 'all' ? desiredInstanceCount(spec, ground.workers) : replicas,
+    ...(scope === 'deployments' && onlyReplacesPods && { keepsCount: true }),
+    inheritedCount: inheritedCounts?.[service],
+    port: shape.port,
+    isPublished: shape.health.type !== 'none',
+    isStatic: shape.static === true,
+    hasCanary: spec.strategy?.canary !== undefined,
+    maxSurge: spec.strategy?.surge,
+    maxUnavailable: spec.strategy?.max_unavailable,
+    ...(isTemplateOnly && { template }),
+  };
+}
+
+/** @param staying the objects that the application's other Deployments use */
+function removedDeployment(
+  service: string,
+  spec: ServiceSpec | undefined,
+  staying: readonly ListedObject[],
+): RemovedDeployment {
+  const { name = '', namespace = '', objects = [] } = spec?.from ?? {};
+  const needed = new Set(staying.map(objectKey));
+  return { service, name, namespace, objects: objects.filter((one) => !needed.has(objectKey(one))) };
+}
+
+function formerObjectsOf(recorded: RecordedService | undefined): ListedObject[] {
+  const specs = recorded ? [...new Set([recorded.spec, committedVersionOf(recorded).spec])] : [];
+  return specs.flatMap(({ from }) => (from && from.application === undefined ? from.objects : []));
+}
+
+/** True if a release changes the zone's record or its routers, whatever the cluster holds. */
+export const changesRecord = ({ services, request }: ReleasePlan): boolean =>
+  request.removed.length > 0 ||
+  services.some(
+    ({ isRecorded, definition, definedAs }) => !isRecorded || !isEqualJson(definition, definedAs),
+  );
+
+/** The plan of `RollingServiceUpdate` for a Deployment. */
+export interface ServiceReleasePlan {
+  readonly releases: readonly ReleasePlan[];
+  readonly hash: string;
+}
+
+export function planServiceRelease(
+  ground: ZoneState,
+  { service, spec, options, restart, together }: DesiredService,
+): ServiceReleasePlan {
+  const [services, isRollback] = [
+    { ...together, [service]: spec },
+    together !== undefined || options.rollback,
+  ];
+  const releases = planReleases({ ground, services, options, restart, isRollback });
+  return { releases, hash: sha256Hex(canonicalJson(releases)) };
+}

@@ -1,0 +1,190 @@
+import { InvalidInput, ZonewrightError } from '../../errors.ts';
+import type { ExternalHost } from '../../hosts.ts';
+import { cidrContains, parseCidr } from '../../network/cidr.ts';
+import type { MachineRole } from '../../pki/facts.ts';
+import { hashPlan } from '../hash.ts';
+import { dependenciesOf, type PlannedStep } from '../../plan.ts';
+import { asWorkerHost } from '../../zone/steps/host-steps.ts';
+import { joiningDirectorConfig, withEtcdMemberSteps } from '../../zone/steps/director-steps.ts';
+import { chooseWorkerPool, chooseMachineSlot, chooseSlotInPool } from './join-slot.ts';
+import { inheritLabels } from './label.ts';
+import {
+  zoneLayoutWithMachines,
+  planExistingMachine,
+  planExternalHost,
+  planMachineInSlot,
+  type MachinePlan,
+  type ZoneLayout,
+} from '../../zone/layout/layout.ts';
+import { machineStepIdPrefix, parseMachineName } from '../../zone/layout/machine-names.ts';
+import { machineSteps, type RenderUserData } from '../../zone/steps/machine-steps.ts';
+import {
+  zoneOverview,
+  assertZoneActive,
+  type ManifestEntry,
+  type ResourceRef,
+  type ZoneOverview,
+  type ZoneManifest,
+} from '../../zone/state/manifest.ts';
+import { borderAddressSteps } from '../../zone/steps/network-steps.ts';
+import { withKubernetesNodeStep } from '../../zone/steps/node-step.ts';
+import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
+import { softwareOfJoiningMachine } from '../../zone/state/kubernetes-versions.ts';
+import { requireExistingResources } from '../../zone/state/used-by.ts';
+
+/** The roles of machines that can be added to an existing zone. */
+export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
+export type JoiningRole = (typeof JOINING_ROLES)[number];
+
+export interface JoinRequest {
+  readonly role: JoiningRole;
+  /** The new machine's name, e.g. `worker-2`. Default: the lowest unused number for its role. */
+  readonly machine?: string | undefined;
+  /** Index of the node pool in `spec.workers`. Required if the zone has several pools. */
+  readonly pool?: number | undefined;
+  /** Set if the machine is outside EC2. */
+  readonly host?: ExternalHost | undefined;
+  /** Labels of the worker node that is being replaced. The new node inherits those that users set. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** The resources to create for one joining machine. Plain JSON. */
+export interface JoinPlan {
+  readonly zone: string;
+  readonly environment: string;
+  readonly domain: string;
+  readonly machine: MachinePlan;
+  readonly imageId: string;
+  readonly steps: readonly PlannedStep[];
+  /** The existing resources that the steps use, by step id. */
+  readonly uses: Readonly<Record<string, ResourceRef>>;
+  /** SHA-256 of the plan, which the user approves. */
+  readonly hash: string;
+}
+
+/** The steps of a join, before the existing resources that they use have been looked up. */
+export interface JoinSteps {
+  readonly layout: ZoneLayout;
+  readonly machine: MachinePlan;
+  readonly steps: readonly PlannedStep[];
+  /** Ids of the steps that created the existing resources on which the join depends. */
+  readonly needs: readonly string[];
+}
+
+/**
+ * Plans the steps that add one machine to an existing zone.
+ *
+ * @param userDataOf renders the machine's user data: `nodeUserData` of `machine/`
+ * @throws {ZonewrightError} `Conflict` if the zone is not active or has no free slot; `InvalidInput` for a bad request
+ */
+export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf: RenderUserData): JoinSteps {
+  assertZoneActive(about);
+  const { facts, zone } = about;
+  const { spec, imageId } = softwareOfJoiningMachine(about, request);
+  if (facts === undefined) {
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a machine to zone "${zone}": its zone manifest does not record the AMI and the S3 bucket of the zone (no "facts" field), because an earlier version of zonewright created it`,
+    );
+  }
+  const { role, host } = request;
+  const pool = role === 'worker' && !host ? chooseWorkerPool(about, request.pool) : undefined;
+  const slot =
+    pool === undefined
+      ? chooseMachineSlot(about, role, request.machine)
+      : chooseSlotInPool(about, pool, request.machine);
+  const placed = host ? planExternalHost(spec, slot, host) : planMachineInSlot(spec, role, slot, pool);
+  const machine =
+    request.labels === undefined
+      ? placed
+      : { ...placed, labels: inheritLabels(request.labels, placed.labels) };
+  const others = about.machines.flatMap((name) => parseMachineName(name) ?? []);
+  const layout = zoneLayoutWithMachines(spec, { ...facts, imageId }, [
+    ...others
+      .filter((one) => one.role !== 'worker')
+      .map((one) => planExistingMachine(about, one.role, one.slot)),
+    machine,
+  ]);
+  const prefix = machineStepIdPrefix(machine.name);
+  const own = machineSteps(layout, (config) =>
+    userDataOf(role === 'director' ? joiningDirectorConfig(config) : config),
+  ).filter(({ step }) => step.startsWith(prefix));
+  const steps = { worker: withKubernetesNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
+    layout,
+    machine,
+    host ? asWorkerHost(layout, machine, host, own) : own,
+  );
+  const made = new Set(steps.map(({ step }) => step));
+  const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
+  return { layout, machine, steps: withZoneTags(layout, steps), needs };
+}
+
+/**
+ * Builds the final join plan by adding references to the existing resources that its steps use.
+ *
+ * @param parts manifest entries, including at least those in `needs`
+ * @throws {ZonewrightError} `Conflict` if the zone lacks a needed resource
+ */
+export function buildFinalJoinPlan(
+  { layout, machine, steps, needs }: JoinSteps,
+  parts: readonly ManifestEntry[],
+): JoinPlan {
+  const { zone, domain, spec, facts } = layout;
+  const uses = requireExistingResources(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
+  const plan = {
+    zone,
+    environment: spec.environment.domain,
+    domain,
+    machine,
+    imageId: facts.imageId,
+    steps,
+    uses,
+  };
+  return { ...plan, hash: hashPlan({ join: plan }) };
+}
+
+/**
+ * Plans the join of one machine. Pure, so the CLI and the workflow compute the same plan.
+ *
+ * @param first names of machines that will join earlier and are therefore taken
+ */
+export function planJoin(
+  manifest: ZoneManifest,
+  request: JoinRequest,
+  userDataOf: RenderUserData,
+  first: readonly string[] = [],
+): JoinPlan {
+  if (request.host) mustAcceptHost(manifest, request.role, request.host);
+  const about = zoneOverview(manifest);
+  const machines = [...about.machines, ...first];
+  return buildFinalJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
+}
+
+const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [
+  ...borderAddressSteps({ ...layout, machines: [machine] }),
+  ...steps,
+];
+
+/** @throws {ZonewrightError} `Conflict` if the zone accepts no hosts; `InvalidInput` if the address is not available */
+function mustAcceptHost(
+  { zone, spec: { hosts }, made }: ZoneManifest,
+  role: string,
+  { address }: ExternalHost,
+): void {
+  if (hosts === undefined || role !== 'worker')
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a non-EC2 host to zone "${zone}": it can join only as a worker node, and only if the zone was created with "hosts" in its zone file`,
+    );
+  const refuse = (expected: string) =>
+    new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
+  if (!cidrContains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
+    throw refuse(`an address in ${hosts.cidr}, the "hosts.cidr" of ${zone}`);
+  const other = made.find(
+    ({ kind, ref }) =>
+      (kind === 'route' && ref?.id.endsWith(`/${address}/32`)) ||
+      (kind === 'host' && ref?.['privateIp'] === address),
+  );
+  if (other !== undefined)
+    throw refuse(`an unused IP address: this address belongs to ${other.step.split('/')[1]}`);
+}

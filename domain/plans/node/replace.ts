@@ -1,0 +1,180 @@
+import { ZonewrightError } from '../../errors.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
+import { isExternalHostId } from '../../hosts.ts';
+import type { PlanOf } from '../../resources/index.ts';
+import { maxDirectors } from '../../zone/layout/addresses.ts';
+import { planMachineInSlot } from '../../zone/layout/layout.ts';
+import {
+  selectorForMachineResources,
+  parseMachineName,
+  availabilityZoneIndex,
+} from '../../zone/layout/machine-names.ts';
+import { nodeAcceptsPods } from '../../zone/spec/node-labels.ts';
+import {
+  selectManifestEntries,
+  zoneOverview,
+  type ManifestEntry,
+  type ZoneManifest,
+  type ZoneOverview,
+} from '../../zone/state/manifest.ts';
+import { nodeAdmissionStepId, instanceStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
+import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
+import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';
+import { planJoin, type JoinPlan } from './join.ts';
+import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
+import {
+  hasResourcesToTakeOver,
+  planSameAddressReplacement,
+  type SameAddressReplacementPlan,
+} from './replace-in-slot.ts';
+import { choosesAvailabilityZones, poolAllowsSlot } from '../../zone/layout/pool-slots.ts';
+import { poolSettingsOf } from '../../zone/layout/pool-settings.ts';
+import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
+import { pickInstanceOptions } from '../../resources/instance-options.ts';
+import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
+
+export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
+  /**
+   * Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one.
+   */
+  readonly joining?: string | undefined;
+  /** Index of the new machine's node pool in `spec.workers`. Required if several pools match the old one. */
+  readonly pool?: number | undefined;
+}
+
+/** A machine replacement: a join followed by a removal, or the reverse if the IP address is reused. Plain JSON. */
+export interface ReplacePlan {
+  readonly join: JoinPlan;
+  readonly remove: RemovePlan;
+  /** Set if the new machine takes over the old one's name and IP address. */
+  readonly inSlot?: SameAddressReplacementPlan['inSlot'];
+  /**
+   * Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over.
+   */
+  readonly goesFirst?: true;
+  /** SHA-256 of the plan, which the user approves. */
+  readonly hash: string;
+}
+
+/**
+ * Plans the replacement of one machine as a join and a removal. A machine with a data volume or an Elastic IP is
+ * replaced under the same name and IP address by default, so that the new machine can take these over.
+ *
+ * @throws {ZonewrightError} `Conflict` if the join or the removal is refused; `InvalidInput` if the pool is ambiguous
+ */
+export function planMachineReplacement(
+  manifest: ZoneManifest,
+  { joining, pool, machine, ...request }: ReplaceRequest,
+  userDataOf: RenderUserData,
+): ReplacePlan {
+  const role = parseMachineName(machine)?.role;
+  if (role === undefined || (role === 'worker' && isExternalHostId(request.instanceId))) {
+    const why = role
+      ? 'it is a non-EC2 host; join a new host with "zonewright node join-script", then remove the old one'
+      : 'it has no such machine';
+    throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
+  }
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
+  const like = {
+    pool: pool ?? poolOf(manifest, machine, parts),
+    labels: nodeLabelsInManifest(machine, parts),
+  };
+  if (role === 'worker' && hasResourcesToTakeOver(parts))
+    assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
+  if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine)
+    return planSameAddressReplacement(manifest, parts, { machine, ...request }, userDataOf, like);
+  const about = zoneOverview(manifest);
+  const isFull =
+    role === 'director' &&
+    about.machines.filter((name) => parseMachineName(name)?.role === role).length >= maxDirectors(about.spec);
+  const then = isFull
+    ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
+    : manifest;
+  const next = joining ?? (role === 'worker' ? successorName(about, machine, like.pool) : undefined);
+  const join = planJoin(then, { role, machine: next, ...like }, userDataOf);
+  const machines = [...about.machines, join.machine.name];
+  const remove = planMachineRemoval({ ...about, machines }, parts, { ...request, machine, last: false });
+  const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));
+  return { join, remove, ...(isFull ? { goesFirst: true } : {}), hash };
+}
+
+/** In a zone whose pools choose availability zones, a node's successor stays in its own, which keeps the pool spread. */
+function successorName({ spec, machines }: ZoneOverview, old: string, pool: number | undefined) {
+  const free = freeNamesForPool(spec, pool, unusedWorkerNodeNames(spec, machines));
+  const near = free.find((name) => availabilityZoneIndex(name) === availabilityZoneIndex(old));
+  return choosesAvailabilityZones(spec) && near ? near : chooseReplacementName(spec, old, free);
+}
+
+const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
+  parts.find(({ step }) => step === wanted)?.plan;
+
+/** The labels of a machine's node, according to the manifest. */
+export const nodeLabelsInManifest = (machine: string, parts: readonly ManifestEntry[]) =>
+  (planAt(parts, nodeAdmissionStepId(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
+
+/** Whether a worker node's data volume matches the pool's, or neither has one. */
+export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
+  const has = planAt(made, dataVolumeStep(machine)) as PlanOf<'data-volume'> | undefined;
+  return isEqualJson(has?.volume ?? null, planMachineInSlot(spec, 'worker', 0, pool).dataVolume ?? null);
+}
+
+/** Throws `Conflict` if the replacement machine could not take over the old machine's data volume. */
+function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joining: string, pool = -1): void {
+  // An unknown pool is reported when the join is planned.
+  if (
+    joining === machine &&
+    (!(pool in manifest.spec.workers) || dataVolumeMatchesPool(manifest, machine, pool))
+  )
+    return;
+  const why =
+    'its data would be lost; the replacement needs the same slot (machine name), and a node pool with the same "dataVolume"';
+  throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
+}
+
+/**
+ * Returns the index of the node pool that matches the machine's type, data volume and settings, if it is clear which.
+ */
+function poolOf(
+  manifest: ZoneManifest,
+  machine: string,
+  parts: readonly ManifestEntry[],
+): number | undefined {
+  const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
+  const hasPods = nodeAcceptsPods(nodeLabelsInManifest(machine, parts));
+  const pools = [...manifest.spec.workers.entries()].filter(([at]) =>
+    dataVolumeMatchesPool(manifest, machine, at),
+  );
+  // If the machine has no instance, only its data volume can be compared.
+  const like = pools.filter(
+    ([, { pods = true, ...pool }]) =>
+      instanceType === undefined || (pool.instanceType === instanceType && pods === hasPods),
+  );
+  return like.length === 1 ? like[0]?.[0] : poolBySettings(manifest, machine, like);
+}
+
+/** Tells pools of one instance type apart. A spot node always gets a pool, because its replacement cannot wait for a user. */
+function poolBySettings(
+  { spec, made }: ZoneManifest,
+  machine: string,
+  pools: readonly (readonly [number, WorkerPool])[],
+): number | undefined {
+  const actual = planAt(made, instanceStep(machine)) as PlanOf<'instance'> | undefined;
+  if (actual === undefined) return undefined;
+  const slot = parseMachineName(machine)?.slot ?? 0;
+  const same = pools.filter(
+    ([at, pool]) =>
+      poolAllowsSlot(spec, at, slot) && isEqualJson(poolSettingsOf(spec, pool), pickPoolSettings(actual)),
+  );
+  const inUse = same.length > 1 ? same.filter(([, { count }]) => count > 0) : same;
+  if (inUse.length === 1) return inUse[0]?.[0];
+  if (!actual.spot) return undefined;
+  // The successor inherits its labels and availability zone, so any pool with the same hardware gives the same node.
+  const twin = same.find(([at]) => {
+    const wanted = planMachineInSlot(spec, 'worker', slot, at);
+    return isEqualJson(
+      [wanted.rootVolume, pickInstanceOptions(wanted)],
+      [actual.root?.volume ?? {}, pickInstanceOptions(actual)],
+    );
+  });
+  return (twin ?? same[0] ?? pools[0])?.[0];
+}

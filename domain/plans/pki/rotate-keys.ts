@@ -1,0 +1,184 @@
+/** Plans `pki rotate`: which phases run, and in which order the machines restart. */
+import { InvalidInput, ZonewrightError } from '../../errors.ts';
+import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { chunksOf } from '../../pagination.ts';
+import { describeRotation, remainingPhases, type Rotation } from '../../pki/rotation.ts';
+import {
+  ROTATION_TARGETS,
+  storedKeyOf,
+  type RotationPhase,
+  type RotationTarget,
+} from '../../pki/rotation-names.ts';
+import { credentialsOf, type RecordedService } from '../../services/state/record.ts';
+import { parseMachineName } from '../../zone/layout/machine-names.ts';
+import { isOlderRelease } from '../../zone/state/border-activities.ts';
+import {
+  assertZoneActive,
+  machineNames,
+  resourceRefsByStep,
+  type ZoneManifest,
+} from '../../zone/state/manifest.ts';
+import { zonewrightVersionOfImage, type MachineZonewrightVersion, type Tags } from '../../zone/state/releases.ts';
+import { certificateAuthorityStepId } from '../../zone/steps/access-steps.ts';
+import { certificatesStep } from '../../zone/steps/machine-steps.ts';
+
+export interface RotationRequest {
+  /** What to replace. Empty to resume the rotation that is under way. */
+  readonly targets: readonly (RotationTarget | 'all')[];
+  /** The last phase to run. Default: all that remain. */
+  readonly until?: RotationPhase | undefined;
+  /** Whether the operation restarts the pods that know only the old Kubernetes CA. */
+  readonly restartPods: boolean;
+}
+
+/** What the plan depends on besides the manifest. */
+export interface RotationSurroundings {
+  readonly releases: readonly Pick<MachineZonewrightVersion, 'machine' | 'release'>[];
+  /** The tags of the image that new machines boot. */
+  readonly imageTags: Tags | undefined;
+  readonly services: Readonly<Record<string, RecordedService>>;
+}
+
+export interface RotationPlan {
+  readonly zone: string;
+  readonly domain: string;
+  readonly targets: readonly RotationTarget[];
+  /** The rotation that this plan continues. */
+  readonly resumes?: Rotation;
+  /** The phases that this operation runs. */
+  readonly phases: readonly RotationPhase[];
+  /** The phases that are left afterwards. */
+  readonly left: readonly RotationPhase[];
+  readonly restartPods: boolean;
+  readonly directors: readonly string[];
+  readonly borders: readonly string[];
+  /** The batches of worker nodes that restart their units together. */
+  readonly workers: readonly (readonly string[])[];
+  /** The services with certificates from a rotated CA. The user restarts them after each phase. */
+  readonly services: readonly string[];
+  /** SHA-256 of the plan, which the user approves. */
+  readonly hash: string;
+}
+
+/** The first release whose join agent follows a rotation. */
+const ROTATES_SINCE = '0.3.0';
+/** A fixed number of batches keeps the workflow history bounded. */
+const WORKER_BATCHES = 10;
+
+/**
+ * @throws {ZonewrightError} `Conflict` if the zone cannot rotate now
+ * @throws {InvalidInput} if the zone lacks a target, or `until` is not a remaining phase
+ */
+export function planRotation(
+  manifest: ZoneManifest,
+  request: RotationRequest,
+  surroundings: RotationSurroundings,
+): RotationPlan {
+  assertZoneActive(manifest);
+  const { zone, domain, rotation } = manifest;
+  const targets = request.targets.length === 0 ? targetsToResume(manifest) : newTargets(manifest, request);
+  assertMachinesCanRotate(manifest, surroundings);
+  const remaining = remainingPhases({ targets, finished: rotation?.finished ?? {} });
+  const services = servicesWithCertificatesFrom(targets, surroundings.services);
+  const phases = phasesToRun(zone, remaining, request.until, services);
+  const workers = signedMachines(manifest, 'worker');
+  const plan = {
+    zone,
+    domain,
+    targets,
+    ...(rotation && { resumes: rotation }),
+    phases,
+    left: remaining.slice(phases.length),
+    restartPods: request.restartPods && targets.includes('kubernetes-ca') && phases.includes('use'),
+    directors: signedMachines(manifest, 'director'),
+    borders: signedMachines(manifest, 'border'),
+    workers: chunksOf(workers, Math.max(1, Math.ceil(workers.length / WORKER_BATCHES))),
+    services,
+  };
+  return { ...plan, hash: sha256Hex(canonicalJson({ rotateKeys: plan })) };
+}
+
+export const rotationWorkflowId = (zone: string): string => `rotate-${zone}`;
+
+const refusal = (zone: string, because: string): ZonewrightError =>
+  new ZonewrightError('Conflict', `Cannot rotate the keys of zone "${zone}": ${because}`, {
+    details: { zone },
+  });
+
+function targetsToResume({ zone, rotation }: ZoneManifest): readonly RotationTarget[] {
+  if (rotation === undefined) throw refusal(zone, 'no rotation is under way, so there is none to resume');
+  return rotation.targets;
+}
+
+function newTargets(manifest: ZoneManifest, { targets: named }: RotationRequest): RotationTarget[] {
+  const { zone, rotation, secretsEncryption, made } = manifest;
+  if (rotation !== undefined) throw refusal(zone, describeRotation(zone, rotation));
+  // A director that still waits to encrypt Secrets does not follow a rotation.
+  if (secretsEncryption === 'started')
+    throw refusal(zone, 'its Secrets are not all encrypted yet; run "zonewright zone update" first');
+  const refs = resourceRefsByStep(made);
+  const available = ROTATION_TARGETS.filter((target) => {
+    const key = storedKeyOf(target);
+    return key === undefined || refs.has(certificateAuthorityStepId(key));
+  });
+  const expected = `a key that the zone has: ${available.join(', ')}`;
+  const issues = named
+    .filter((target) => target !== 'all' && !available.includes(target))
+    .map((value) => ({ path: 'targets', value, expected }));
+  if (issues.length > 0) throw new InvalidInput(`the rotation of zone "${zone}"`, issues);
+  return available.filter((target) => named.includes('all') || named.includes(target));
+}
+
+function assertMachinesCanRotate(
+  { zone, imageId }: ZoneManifest,
+  { releases, imageTags = {} }: RotationSurroundings,
+): void {
+  const image = { machine: `its image ${imageId}`, release: zonewrightVersionOfImage(imageTags) };
+  const old = [...releases, image].filter(
+    ({ release }) => release !== undefined && isOlderRelease(release, ROTATES_SINCE),
+  );
+  const [first] = old;
+  if (first === undefined) return;
+  const more = old.length > 1 ? ` (and so have ${old.length - 1} more)` : '';
+  throw refusal(
+    zone,
+    `${first.machine} has the agents of zonewright ${first.release}${more}, which cannot rotate keys. Run "zonewright zone update FILE --image" to move all machines to a new image, and join hosts outside EC2 again`,
+  );
+}
+
+/** A service may read its certificates only at start, so it must restart after each phase before the next begins. */
+function phasesToRun(
+  zone: string,
+  remaining: readonly RotationPhase[],
+  until: RotationPhase | undefined,
+  services: readonly string[],
+): readonly RotationPhase[] {
+  const allowed = services.length > 0 ? remaining.slice(0, 1) : remaining;
+  if (until === undefined) return allowed;
+  if (allowed.includes(until)) return allowed.slice(0, allowed.indexOf(until) + 1);
+  const expected = remaining.includes(until)
+    ? `"${allowed.join()}": ${services.join(', ')} must be restarted after each phase`
+    : `a phase that remains: ${remaining.join(', ')}`;
+  throw new InvalidInput(`the rotation of zone "${zone}"`, [{ path: 'until', value: until, expected }]);
+}
+
+function servicesWithCertificatesFrom(
+  targets: readonly RotationTarget[],
+  services: RotationSurroundings['services'],
+): string[] {
+  const isAffected = (service: RecordedService): boolean =>
+    credentialsOf(service)
+      .flat()
+      .some(({ coordination }) => targets.includes(coordination ? 'discovery-ca' : 'services-ca'));
+  return Object.entries(services)
+    .flatMap(([name, service]) => (isAffected(service) ? [name] : []))
+    .toSorted();
+}
+
+/** The machines that have certificates. Any other gets the keys of the current phase when it joins. */
+function signedMachines(manifest: ZoneManifest, role: string): string[] {
+  const refs = resourceRefsByStep(manifest.made);
+  return machineNames(manifest).filter(
+    (machine) => parseMachineName(machine)?.role === role && refs.has(certificatesStep(machine)),
+  );
+}

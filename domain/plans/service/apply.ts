@@ -1,0 +1,284 @@
+import { rewordForDisplay } from '../../compat/display-text.ts';
+import { canonicalJson, sha256Hex } from '../../hash.ts';
+import {
+  buildChangeRequest,
+  hasPendingEffects,
+  serviceChangeText,
+  isRoll,
+  planServiceChange,
+  type InPlaceServiceChange,
+  type ServiceChange,
+} from './change.ts';
+import { specDifferenceLines } from '../../services/spec/difference.ts';
+import { routingClaimsByService, assertNamesAndPortsFree } from './name-conflicts.ts';
+import { resolveEndpoints } from '../../services/spec/endpoints.ts';
+import { pendingEffectsNote, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
+import { committedSpecOf, type ZoneState } from '../../services/state/zone-state.ts';
+import { formatServiceInstanceRange } from '../../services/state/instances.ts';
+import { placementNodesText } from '../../services/spec/placement.ts';
+import type { Placement } from '../../resources/service-placement.ts';
+import type { Generation, RunningService } from '../../services/state/record.ts';
+import type { RollOptions, RollPlan } from './roll.ts';
+import { serviceSpecWarnings } from '../../services/kubernetes/shape.ts';
+import type { ServicesSpec } from '../../services/spec/spec.ts';
+import {
+  formerObjectsOf,
+  inStartOrder,
+  objectChangeLines,
+  withNominalCounts,
+  type FormerObjects,
+} from '../../compat/stateful-set-manifests.ts';
+import { isReleased, planReleases, type ReleasePlan, type ReleasesRequest } from '../application/plan.ts';
+import { applicationOf } from '../../services/spec/deployment.ts';
+
+export interface ServiceRemoval extends FormerObjects {
+  readonly service: string;
+  readonly generations: readonly Generation[];
+}
+
+/** The changes that make a zone's services match a file. Plain JSON. */
+export interface ApplyPlan {
+  readonly zone: string;
+  readonly rolls: readonly RollPlan[];
+  readonly adjustments: readonly InPlaceServiceChange[];
+  /** The services that are Deployments, by application. Absent if there are none. */
+  readonly releases?: readonly ReleasePlan[];
+  /** The Deployments that are not in the file, and stay because `prune` is not set. Absent if there are none. */
+  readonly left?: readonly string[];
+  readonly unchanged: readonly string[];
+  /** The placements of unchanged services, if they are known. */
+  readonly placements: Readonly<Record<string, Placement>>;
+  /** Notes about attributes that have no effect or a surprising one, by service. */
+  readonly notes: Readonly<Record<string, readonly string[]>>;
+  /** How the specification of each changed service differs from the one that was applied last. */
+  readonly changes: Readonly<Record<string, readonly string[]>>;
+  /** Running services that are not in the file. They are removed only with `prune`. */
+  readonly gone: readonly ServiceRemoval[];
+  readonly prune: boolean;
+  readonly hash: string;
+}
+
+/** A plan reduced to the names of its services. */
+export interface ApplyOutline {
+  readonly rolls: readonly string[];
+  readonly adjustments: readonly string[];
+  readonly unchanged: readonly string[];
+  readonly gone: readonly string[];
+  /** The changed services that come, or came, from Kubernetes manifests, if any. */
+  readonly fromManifests?: readonly string[];
+  /** The application of each release, if there are any. */
+  readonly releases?: readonly string[];
+  readonly left?: readonly string[];
+  readonly hash: string;
+}
+
+export const summarizeApplyPlan = ({
+  rolls,
+  adjustments,
+  unchanged,
+  gone,
+  releases,
+  left,
+  hash,
+}: ApplyPlan): ApplyOutline => {
+  const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
+  const fromManifests = names([...rolls, ...adjustments].filter(({ spec, former }) => spec.from ?? former));
+  return {
+    rolls: names(rolls),
+    adjustments: names(adjustments),
+    unchanged,
+    gone: names(gone),
+    hash,
+    ...(left && { left }),
+    ...(releases && { releases: releases.map(({ request }) => request.application) }),
+    ...(fromManifests.length > 0 && { fromManifests }),
+  };
+};
+
+/** Returns the names of the services that a plan changes. */
+export const changedServices = ({ rolls, adjustments, gone }: ApplyOutline, prune: boolean): string[] => [
+  ...rolls,
+  ...adjustments,
+  ...(prune ? gone : []),
+];
+
+export interface ApplyRequest extends FormerlyIgnoredChoice {
+  readonly ground: ZoneState;
+  readonly services: ServicesSpec;
+  readonly running: Readonly<Record<string, RunningService>>;
+  readonly options: RollOptions;
+  readonly prune: boolean;
+  /** The services to plan. Default: all. */
+  readonly only?: readonly string[] | undefined;
+  readonly inheritedCounts?: ReleasesRequest['inheritedCounts'];
+}
+
+/**
+ * Plans the changes that make a zone's services match `services.yml`.
+ *
+ * @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use
+ */
+export function planApply(request: ApplyRequest): ApplyPlan {
+  const { ground: zoneState, running, options, prune, only, asEarlierRelease } = request;
+  const services = resolveEndpoints(zoneState, request.services);
+  const isSelected = (service: string) => only === undefined || only.includes(service);
+  const rolls: RollPlan[] = [];
+  const adjustments: InPlaceServiceChange[] = [];
+  const unchanged: string[] = [];
+  const named = Object.entries(services).filter(([service]) => isSelected(service));
+  const numbered = named.filter(([service, spec]) => !isReleased(spec, zoneState.recorded[service]));
+  for (const [service, spec] of inStartOrder(numbered)) {
+    const wanted = buildChangeRequest(zoneState, { service, spec, options }, running[service]);
+    const change = planServiceChange({ ...wanted, asEarlierRelease });
+    if (change === undefined) unchanged.push(service);
+    else if (isRoll(change)) rolls.push(change);
+    else adjustments.push(change);
+  }
+  const missing = Object.entries(running).filter(
+    ([service, { generations }]) =>
+      isSelected(service) && generations.length > 0 && !Object.hasOwn(services, service),
+  );
+  const isDeployment = (service: string): boolean =>
+    applicationOf(zoneState.recorded[service]?.spec) !== undefined;
+  const left = leftDeployments(request);
+  const releases = planReleases({
+    ...request,
+    services: Object.fromEntries(named),
+    removed: prune ? left : [],
+    isApply: true,
+  });
+  assertClaimsFree(request, [...rolls, ...adjustments, ...releases.flatMap((one) => one.services)]);
+  const gone = missing
+    .filter(([service]) => !isDeployment(service))
+    .map(([service, { generations }]) => removalOf(service, generations, zoneState))
+    .toSorted((a, b) => (a.service < b.service ? -1 : 1));
+  const plan = {
+    zone: zoneState.zone,
+    rolls,
+    adjustments,
+    ...(releases.length > 0 && { releases }),
+    ...(!prune && left.length > 0 && { left }),
+    unchanged,
+    gone,
+    prune,
+    placements: placementsOf(zoneState, unchanged),
+    notes: notesOf(request, Object.fromEntries(named), [...rolls, ...adjustments]),
+    changes: Object.fromEntries(
+      [...rolls, ...adjustments].map(({ service, spec }) => [
+        service,
+        specDifferenceLines(committedSpecOf(zoneState, service), spec),
+      ]),
+    ),
+  };
+  return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
+}
+
+/** The Deployments that `prune` removes. An application that was applied by itself is not part of a services file. */
+const leftDeployments = ({
+  ground,
+  services,
+  only,
+}: Pick<ApplyRequest, 'ground' | 'services' | 'only'>): string[] =>
+  Object.entries(ground.recorded)
+    .filter(([service, { spec }]) => applicationOf(spec) !== undefined && !Object.hasOwn(services, service))
+    .filter(([service, { spec }]) => only?.includes(service) ?? spec.from?.isInServicesFile)
+    .map(([service]) => service)
+    .toSorted();
+
+const removalOf = (
+  service: string,
+  generations: readonly Generation[],
+  { recorded }: ZoneState,
+): ServiceRemoval => ({
+  service,
+  generations: withNominalCounts(generations, recorded[service]?.spec),
+  ...formerObjectsOf(recorded[service]?.spec),
+});
+
+type Claiming = Pick<ServiceChange, 'service' | 'definition'>;
+
+function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly Claiming[]): void {
+  const claimsOf = (some: readonly Claiming[]) =>
+    Object.fromEntries(some.map(({ service, definition }) => [service, definition]));
+  const planned = claimsOf(changes);
+  assertNamesAndPortsFree(ground.zone, planned, routingClaimsByService({ ...ground.recorded, ...running }));
+  // Validating the file has compared all claims within it, except the ports that `docker_options` publish.
+  const withHostPort = changes.filter(({ definition }) => definition.workerPort !== undefined);
+  assertNamesAndPortsFree(ground.zone, claimsOf(withHostPort), planned);
+}
+
+/** The notes of each service that has any. They are part of the plan's hash: reword them only in `rewordForDisplay`. */
+function notesOf(
+  { ground, running, options, asEarlierRelease = false }: ApplyRequest,
+  services: ServicesSpec,
+  changes: readonly ServiceChange[],
+): ApplyPlan['notes'] {
+  const rolled = new Set(changes.filter(isRoll).map(({ service }) => service));
+  const closed = changes.flatMap(({ service, definition: { hostPort } }) =>
+    hostPort === undefined || ground.publicPorts.includes(hostPort) ? [] : [[service, hostPort] as const],
+  );
+  const ports = new Map(closed);
+  const all = Object.entries(services).map(([service, spec]) => {
+    const port = ports.get(service);
+    const closedPortNote = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
+    const isPending =
+      !asEarlierRelease &&
+      !rolled.has(service) &&
+      hasPendingEffects(buildChangeRequest(ground, { service, spec, options }, running[service]));
+    const notes = [
+      ...serviceSpecWarnings(service, spec, asEarlierRelease),
+      ...(port === undefined ? [] : [closedPortNote]),
+      ...(isPending ? [pendingEffectsNote(service)] : []),
+    ];
+    return [service, notes] as const;
+  });
+  return Object.fromEntries(all.filter(([, notes]) => notes.length > 0));
+}
+
+const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): ApplyPlan['placements'] =>
+  Object.fromEntries(
+    services.flatMap((service) => {
+      const placement = recorded[service]?.placement;
+      return placement === undefined ? [] : [[service, placement]];
+    }),
+  );
+
+/** What a client adds to a plan that releases applications. */
+export interface ReleasesText {
+  readonly lines: readonly string[];
+  readonly hash: string;
+}
+
+/** Formats a plan for approval. */
+export function formatServicesApplyPlan(
+  plan: ApplyPlan,
+  zoneState: ZoneState,
+  releases: ReleasesText = { lines: [], hash: plan.hash },
+): string {
+  const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
+  const whereIs = (service: string) =>
+    `${service}${placements[service] ? ` (on ${placementNodesText(placements[service])})` : ''}`;
+  const lines = [
+    ...[...rolls, ...adjustments].map((one) =>
+      serviceChangeText(one, committedSpecOf(zoneState, one.service)),
+    ),
+    ...releases.lines,
+    ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
+    ...gone.flatMap(({ service, generations, former }) =>
+      prune
+        ? [
+            `${service}: deregister, drain and stop ${generations.map((one) => formatServiceInstanceRange(service, one)).join(', ')}`,
+            ...objectChangeLines(undefined, former).map((line) => `  ${line}`),
+          ]
+        : `${service}: is running but is not in the file; --prune stops it`,
+    ),
+    ...(plan.left ?? []).map((service) => `${service}: is running but is not in the file; --prune stops it`),
+    ...Object.values(notes)
+      .flat()
+      .map((line) => `note: ${rewordForDisplay(line)}`),
+  ];
+  return [...lines, `plan ${releases.hash.slice(0, 12)}`].join('\n');
+}
+
+export const hasChangesToApply = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>
+  rolls.length + adjustments.length + (prune ? gone.length : 0) > 0;

@@ -1,0 +1,354 @@
+/** Plans the change of one service: a roll to new instances, or an adjustment that keeps the running ones. */
+import { ZonewrightError } from '../../errors.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
+import type { Placement } from '../../resources/service-placement.ts';
+import {
+  serviceHostPort,
+  servicePodSettingsOf,
+  serviceVersionOf,
+  type HealthCheck,
+  type ServiceDefinition,
+} from '../../services/kubernetes/shape.ts';
+import { assertNoMachineImpersonation } from '../../compat/deprecated-services.ts';
+import { withDockerOptionsAsAttributes } from '../../services/spec/docker-options.ts';
+import { NEW_EFFECTS_NOTE, specInEffect, withoutFormerlyIgnored } from '../../compat/formerly-ignored.ts';
+import {
+  isLegacyDefinition,
+  isLegacyVersion,
+  isUnchangedLegacy,
+  LEGACY_WARNING,
+} from '../../compat/legacy-instances.ts';
+import type { ServiceSpec } from '../../services/spec/service.ts';
+import { resolveInstanceCount } from '../../services/spec/strategy.ts';
+import {
+  ALTERED_VALUES_NOTE,
+  hasValuesAlteredByOldReleases,
+  formatContainerArgsAndEnv,
+} from '../../services/spec/values.ts';
+import { formatServiceInstanceRange } from '../../services/state/instances.ts';
+import { committedVersionOf } from '../../services/state/committed.ts';
+import {
+  generationsOf,
+  type Generation,
+  type RecordedService,
+  type RunningService,
+} from '../../services/state/record.ts';
+import { assertBorderSupportsService } from './border-support.ts';
+import { displayedSpecDifferences } from '../../services/spec/difference.ts';
+import { placementNodesText, placementAfterScaling } from '../../services/spec/placement.ts';
+import {
+  assertServiceCanRun,
+  routingDefinitionWithFqdns,
+  desiredInstanceCount,
+  desiredPlacement,
+  minAvailableOf,
+  planRoll,
+  formatRollPlan,
+  type RollOptions,
+  type RollPlan,
+  type RollRequest,
+} from './roll.ts';
+import { cumulativeRollBatchSizes } from './rollout-settings.ts';
+import type { ZoneState } from '../../services/state/zone-state.ts';
+import { autoscalerOf } from '../../services/spec/deployment.ts';
+import {
+  assertUsableNamespace,
+  formerObjectsOf,
+  objectChangeLines,
+  withNominalCounts,
+  type FormerObjects,
+} from '../../compat/stateful-set-manifests.ts';
+import { isDeploymentNumber } from '../../discovery/deployment-pods.ts';
+import type { ServicesSpec } from '../../services/spec/spec.ts';
+
+/** The desired state of one service. */
+export interface DesiredService {
+  readonly service: string;
+  readonly spec: ServiceSpec;
+  readonly options: RollOptions;
+  readonly restart?: boolean;
+  /** For the rollback of a Deployment: the other services of its application that go back with it. */
+  readonly together?: ServicesSpec | undefined;
+  /** For a queued change: its spec if the roll before it commits the spec whose `specHash` is `base`. */
+  readonly ifCommitted?: { readonly base: string; readonly spec: ServiceSpec } | undefined;
+}
+
+export const specHash = (spec: ServiceSpec): string => sha256Hex(canonicalJson(spec));
+
+/** A queued change builds on the roll before it only if that roll was committed. */
+export const specOfQueuedChange = (
+  { spec, ifCommitted }: DesiredService,
+  recorded: RecordedService | undefined,
+): ServiceSpec =>
+  ifCommitted && recorded && ifCommitted.base === specHash(committedVersionOf(recorded).spec)
+    ? ifCommitted.spec
+    : spec;
+
+/** The hash that is approved for a queued roll, whose plan cannot be computed until the roll before it ends. */
+export const queuedChangeHash = (
+  zone: string,
+  { service, spec, options, restart = false, ifCommitted, together }: DesiredService,
+): string =>
+  sha256Hex(
+    canonicalJson({
+      queued: {
+        zone,
+        service,
+        spec,
+        options,
+        restart,
+        ...(ifCommitted && { ifCommitted }),
+        ...(together && { together }),
+      },
+    }),
+  );
+
+export interface ChangeRequest extends RollRequest {
+  /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
+  readonly known?: readonly string[] | undefined;
+  /** Replace the instances even if they already have the right version. */
+  readonly restart?: boolean;
+  /** True if an earlier operation has left instances in a state that only a roll ends. */
+  readonly isUnfinished?: boolean;
+}
+
+/**
+ * Combines the zone's state and the desired service into the input of `planServiceChange`.
+ *
+ * @param running the recorded or observed instances; `undefined` if there are none
+ */
+export const buildChangeRequest = (
+  zoneState: ZoneState,
+  desired: DesiredService,
+  running: RunningService | undefined,
+): ChangeRequest => ({
+  ...desired,
+  zone: zoneState.zone,
+  domain: zoneState.publicDomain ?? zoneState.domain,
+  images: zoneState.images,
+  hostVolumes: zoneState.hostVolumes,
+  hasServicesAuthority: zoneState.hasServicesAuthority,
+  isMonitored: zoneState.isMonitored,
+  running: withNominalCounts(
+    running?.generations.filter(({ first }) => !isDeploymentNumber(first)) ?? [],
+    zoneState.recorded[desired.service]?.spec,
+  ),
+  definedAs: running?.definition,
+  known: running?.known,
+  specified: zoneState.recorded[desired.service]?.spec,
+  committedVersion: zoneState.recorded[desired.service]?.committed?.version,
+  isUnfinished:
+    zoneState.recorded[desired.service]?.committed !== undefined ||
+    running?.hasDeregisteredInstances === true,
+  workers: zoneState.workers,
+  placedAt: zoneState.recorded[desired.service]?.placement,
+});
+
+/** A change that keeps a service's instances, apart from scaling up or down. Plain JSON. */
+export interface InPlaceServiceChange extends FormerObjects {
+  readonly zone: string;
+  readonly service: string;
+  readonly spec: ServiceSpec;
+  /** The running generation. */
+  readonly runs: Generation;
+  /** The desired number of instances. Those with the highest numbers are added or removed. */
+  readonly count: number;
+  /** The cumulative number of new instances after each batch; empty if none are added. */
+  readonly batches: readonly number[];
+  readonly health: HealthCheck;
+  readonly definition: ServiceDefinition;
+  readonly definedAs?: ServiceDefinition;
+  /** The nodes that the service is assigned to. Absent if an earlier release left that to the Kubernetes scheduler. */
+  readonly placement?: Placement;
+  readonly placedAt?: Placement;
+  /** The new disruption budget: how many instances must keep serving during evictions. */
+  readonly minAvailable: number;
+  readonly options: RollOptions;
+  readonly hash: string;
+}
+
+export type ServiceChange = RollPlan | InPlaceServiceChange;
+
+export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in change;
+
+/**
+ * Plans the change of one service: a rolling update, or an in-place change that keeps the running instances.
+ *
+ * @returns `undefined` if the running service already matches the specification
+ * @throws {InvalidInput} if the service cannot run in this zone
+ */
+export function planServiceChange(request: ChangeRequest): ServiceChange | undefined {
+  const { zone, service, spec, running, known, restart = false } = request;
+  assertBorderSupportsService(zone, service, withDockerOptionsAsAttributes(spec), known);
+  assertNoMachineImpersonation(service, spec, known);
+  assertUsableNamespace(service, spec, request.specified);
+  // Only a roll can take over from an autoscaler, whose count the plan does not know.
+  const losesAutoscaler = autoscalerOf(request.specified?.from) && !autoscalerOf(spec.from);
+  const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
+  if (only === undefined || others.length > 0 || restart || request.isUnfinished || losesAutoscaler)
+    return planRoll(request);
+  const kept = { ...request, asEarlierRelease: request.asEarlierRelease || hasPendingEffects(request) };
+  const stays = matchesRunning(only, kept) && (!request.placedAt || placementFor(request, only));
+  return stays ? adjustment(kept, only) : planRoll(request);
+}
+
+type Comparison = Pick<ChangeRequest, 'spec' | 'specified' | 'asEarlierRelease'>;
+
+/** True if the instances of a generation run the specification. */
+function matchesRunning(runs: Generation, request: Comparison): boolean {
+  const spec = specInEffect(request);
+  const applied = request.specified && withoutFormerlyIgnored(request.specified);
+  return runs.version === versionOf(spec) || isUnchangedLegacy(runs, spec, applied);
+}
+
+const versionOf = (spec: ServiceSpec): string => serviceVersionOf(servicePodSettingsOf(spec));
+
+/** True if the service is unchanged, but an earlier release started its instances and ignored some of its attributes. */
+export function hasPendingEffects(
+  request: Pick<ChangeRequest, 'spec' | 'specified' | 'running' | 'definedAs'>,
+): boolean {
+  const { spec, specified, running, definedAs } = request;
+  const [before, hostPort] = [withoutFormerlyIgnored(spec), serviceHostPort(spec)];
+  if (specified === undefined || isEqualJson(before, spec)) return false;
+  const isUnchanged = versionOf(spec) === versionOf(specified) && hostPort === serviceHostPort(specified);
+  const lacksPort = serviceHostPort(before) !== hostPort && definedAs?.workerPort === undefined;
+  return (
+    isUnchanged &&
+    (versionOf(before) !== versionOf(spec) || lacksPort) &&
+    running.some((runs) => runs.count > 0 && matchesRunning(runs, { ...request, asEarlierRelease: true }))
+  );
+}
+
+/** A placement that keeps the running instances on their nodes; `undefined` if one must move or none is recorded. */
+const placementFor = (
+  { service, spec, workers, placedAt }: ChangeRequest,
+  runs: Generation,
+): Placement | undefined =>
+  placedAt &&
+  placementAfterScaling(
+    placedAt,
+    desiredPlacement(service, spec, workers),
+    desiredInstanceCount(spec, workers) - runs.count,
+  );
+
+/** Like `planServiceChange`, but throws a `Conflict` error if the service already matches its specification. */
+export function planServiceChangeOrThrow(request: ChangeRequest): ServiceChange {
+  const change = planServiceChange(request);
+  if (change) return change;
+  const { zone, service, spec, running } = request;
+  const [only] = running.filter(({ count }) => count > 0);
+  const version = only?.version ?? versionOf(spec);
+  const count = only?.count ?? 0;
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot change "${service}" of ${zone}: ${count} instance${count > 1 ? 's' : ''} of version ${version} ${count > 1 ? 'are' : 'is'} already running: ${formatServiceInstanceRange(service, only ?? { first: 0, count })}`,
+    { details: { zone, service, version, isUnchanged: true } },
+  );
+}
+
+function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceChange | undefined {
+  const { zone, service, spec, specified, definedAs, placedAt, options } = request;
+  const count = autoscalerOf(spec.from) ? runs.count : desiredInstanceCount(spec, request.workers);
+  const placement = placementFor(request, runs);
+  const batch = options.batch ?? spec.strategy?.batch;
+  // Scaling down is allowed even if the zone could no longer start this service.
+  if (count > runs.count || count === 0 || spec.from?.bundle !== specified?.from?.bundle)
+    assertServiceCanRun(request);
+  const definition = routingDefinitionWithFqdns(service, specInEffect(request), request.domain);
+  const isDefined =
+    isEqualJson(definition, definedAs) ||
+    (isLegacyVersion(runs, specInEffect(request)) && isLegacyDefinition(definedAs, definition));
+  if (count === runs.count && isDefined && isEqualJson(spec, specified)) return undefined;
+  const plan = {
+    zone,
+    service,
+    spec,
+    ...formerObjectsOf(specified),
+    runs,
+    count,
+    definition,
+    options,
+    batches:
+      count > runs.count
+        ? cumulativeRollBatchSizes(service, count - runs.count, batch && resolveInstanceCount(batch, count))
+        : [],
+    health: servicePodSettingsOf(spec).health,
+    ...(definedAs === undefined ? {} : { definedAs }),
+    ...(placement === undefined ? {} : { placement }),
+    ...(placedAt === undefined ? {} : { placedAt }),
+    minAvailable: minAvailableOf(spec, count),
+  };
+  return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
+}
+
+/** Returns the instances that an in-place change starts when scaling up. The count is 0 if it starts none. */
+export const addedInstances = ({
+  runs,
+  count,
+}: Pick<InPlaceServiceChange, 'runs' | 'count'>): Generation => ({
+  ...runs,
+  first: runs.first + runs.count,
+  count: Math.max(0, count - runs.count),
+});
+
+/** Returns the instances that an in-place change stops when scaling down. */
+export const removedInstances = ({
+  runs,
+  count,
+}: Pick<InPlaceServiceChange, 'runs' | 'count'>): Generation => ({
+  ...runs,
+  first: runs.first + count,
+  count: Math.max(0, runs.count - count),
+});
+
+/** True if an earlier release started the `old` instances with arguments, variables or mounts that it had altered. */
+function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
+  if (old.length === 0 || !hasValuesAlteredByOldReleases(specified)) return false;
+  const matches = (one: Generation, asEarlierRelease: boolean): boolean =>
+    matchesRunning(one, { spec: specified, specified, asEarlierRelease });
+  return !old.some((one) => matches(one, false) || matches(one, true));
+}
+
+/** Formats a service's planned change for approval. It lists the differences from the committed version. */
+export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
+  const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
+  if (isRoll(change)) {
+    const isLegacy =
+      specified !== undefined &&
+      change.old.some((one) => isLegacyVersion(one, withoutFormerlyIgnored(specified)));
+    const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);
+    const hasNewEffects =
+      specified !== undefined &&
+      hasPendingEffects({ spec: specified, specified, running: change.old, definedAs: change.definedAs });
+    const values =
+      specified === undefined || isCorrection || hasNewEffects
+        ? formatContainerArgsAndEnv(withDockerOptionsAsAttributes(change.spec))
+        : [];
+    return [
+      formatRollPlan(change),
+      ...values.map((line) => `  ${line}`),
+      ...differences,
+      ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),
+      ...(isCorrection ? [`  ${ALTERED_VALUES_NOTE}`] : []),
+      ...(hasNewEffects ? [`  ${NEW_EFFECTS_NOTE}`] : []),
+    ].join('\n');
+  }
+  const { service, runs, minAvailable, spec, placement } = change;
+  const [more, fewer] = [addedInstances(change), removedInstances(change)];
+  const stay = { ...runs, count: runs.count - fewer.count };
+  return [
+    `${service}: ${formatServiceInstanceRange(service, stay)} ${stay.count === 1 ? 'stays' : 'stay'} (${runs.version})`,
+    ...(more.count > 0 ? [`  start      ${formatServiceInstanceRange(service, more)}`] : []),
+    ...(fewer.count > 0
+      ? [
+          `  stop       ${formatServiceInstanceRange(service, fewer)}, drained for ${spec.drain_seconds} s at most`,
+          '             unhealthy instances that stay are replaced before a healthy one stops',
+        ]
+      : []),
+    ...(placement === undefined ? [] : [`  nodes      ${placementNodesText(placement)}`]),
+    ...(spec.from
+      ? objectChangeLines(spec.from, change.former).map((line) => `  ${line}`)
+      : [`  evictions  must leave ${minAvailable} serving`]),
+    ...differences,
+  ].join('\n');
+}

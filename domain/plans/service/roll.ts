@@ -1,0 +1,298 @@
+import { z } from 'zod';
+import { InvalidInput } from '../../errors.ts';
+import { canonicalJson, sha256Hex } from '../../hash.ts';
+import type { Placement } from '../../resources/service-placement.ts';
+import {
+  rolloutSettingsOf,
+  rolloutSettingsText,
+  assertMetricGateHasPrometheus,
+  type RolloutSettings,
+} from './rollout-settings.ts';
+import { specInEffect, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
+import { formatServiceCredential } from '../../services/spec/credentials.ts';
+import { assertNoServiceCredentials } from '../../services/kubernetes/node-mounts.ts';
+import { formatServiceInstanceRange } from '../../services/state/instances.ts';
+import { formatSecretsForPlan } from '../../services/spec/oauth2.ts';
+import { statefulSet } from '../../services/kubernetes/objects.ts';
+import {
+  workerNodesInGroup,
+  placementNodesText,
+  placeService,
+  formatPlacementChangeNote,
+  type WorkerNode,
+} from '../../services/spec/placement.ts';
+import { generationsOf, type Generation } from '../../services/state/record.ts';
+import { assertSecretVersions } from '../../services/state/secret-versions.ts';
+import type { ServiceSpec } from '../../services/spec/service.ts';
+import {
+  serviceDefinitionOf,
+  servicePodSettingsOf,
+  serviceVersionOf,
+  type ServiceDefinition,
+  type ServicePodSettings,
+  serviceContainersOf,
+} from '../../services/kubernetes/shape.ts';
+import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../../services/spec/strategy.ts';
+import { assertZoneAllows, type ZoneRules } from '../../services/spec/zone-rules.ts';
+import { autoscalerOf } from '../../services/spec/deployment.ts';
+import {
+  formerObjectsOf,
+  objectChangeLines,
+  type FormerObjects,
+} from '../../compat/stateful-set-manifests.ts';
+import type { DeploymentName } from '../../applications/release.ts';
+
+/** The options given when a roll is started. They override the service's `strategy`. */
+export const rollOptionsSchema = z.strictObject({
+  /** How many new instances to start at a time: a number or a percentage. */
+  batch: instanceCountSchema.optional(),
+  /** How long the new instances must stay healthy with all traffic, before the commit point. */
+  soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
+  /** Leaves out the service's metric gate, for a zone that has no traffic yet. */
+  skipGate: z.literal(true).optional(),
+  /** Returns to a version that has served before: no canary, metric gate or error check, and no soak unless given. */
+  rollback: z.literal(true).optional(),
+  /** Users are notified if the roll waits for one step for longer than this many seconds. */
+  progressSeconds: z.number().int().min(1).default(120),
+  /** A step of the roll fails after waiting this many seconds. A user, or the default answer, decides what follows. */
+  giveUpSeconds: z.number().int().min(1).default(600),
+});
+export type RollOptions = z.output<typeof rollOptionsSchema>;
+
+export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
+  readonly zone: string;
+  readonly service: string;
+  readonly spec: ServiceSpec;
+  /** The DNS domain under which the service's public host names are created. */
+  readonly domain: string;
+  /** The running generations, in any order. Instance numbers may have gaps. */
+  readonly running: readonly Generation[];
+  /** The service's current routing definition; absent for a new service. */
+  readonly definedAs?: ServiceDefinition | undefined;
+  /** Workers of the zone. */
+  readonly workers: readonly WorkerNode[];
+  /** The current placement, if it is known. */
+  readonly placedAt?: Placement | undefined;
+  readonly options: RollOptions;
+  /** The specification that was applied last, if it is known. */
+  readonly specified?: ServiceSpec | undefined;
+  /** The last committed version, if an unfinished roll has started another. */
+  readonly committedVersion?: string | undefined;
+  /** True if the zone has a services CA, which services with credentials need. */
+  readonly hasServicesAuthority?: boolean | undefined;
+  /** True if the zone has its own Prometheus, which metric gates use by default. */
+  readonly isMonitored?: boolean | undefined;
+}
+
+/** Everything about one roll, decided before anything changes. Plain JSON. */
+export interface RollPlan extends RolloutSettings, FormerObjects {
+  readonly zone: string;
+  readonly service: string;
+  readonly spec: ServiceSpec;
+  readonly shape: ServicePodSettings;
+  /** The generations to stop; empty for a new service. */
+  readonly old: readonly Generation[];
+  readonly next: Generation;
+  /** Set if the service has been a Deployment, which is deleted at the commit. */
+  readonly replaces?: DeploymentName & { readonly application: string };
+  readonly placement: Placement;
+  readonly placedAt?: Placement;
+  /** The StatefulSet of the new generation, as it is sent to Kubernetes. */
+  readonly object: ReturnType<typeof statefulSet>;
+  /** How many instances must keep serving during evictions: while both generations run, and afterwards. */
+  readonly budget: { readonly during: number; readonly after: number };
+  readonly definition: ServiceDefinition;
+  readonly definedAs?: ServiceDefinition;
+  readonly drainSeconds: number;
+  readonly options: RollOptions;
+  readonly hash: string;
+}
+
+/** The desired number of instances. */
+export const desiredInstanceCount = (
+  { num_instances: wanted, scheduling_group: group }: ServiceSpec,
+  workers: readonly WorkerNode[],
+): number => (wanted === 'all' ? workerNodesInGroup(workers, group).length : wanted);
+
+/** Returns the worker nodes that a service's specification assigns it to. */
+export const desiredPlacement = (
+  service: string,
+  spec: ServiceSpec,
+  workers: readonly WorkerNode[],
+): Placement =>
+  placeService(service, workers, {
+    group: spec.scheduling_group,
+    // The scheduler places the pods of a user's template.
+    count: spec.from ? 0 : desiredInstanceCount(spec, workers),
+  });
+
+/**
+ * Plans to replace all instances of a service. The new ones are numbered from the highest number in use.
+ *
+ * @throws {InvalidInput} if the service cannot run in this zone
+ */
+export function planRoll(request: RollRequest): RollPlan {
+  const { zone, service, spec, running, workers, options, definedAs, placedAt } = request;
+  assertServiceCanRun(request);
+  const shape = servicePodSettingsOf(specInEffect(request));
+  const count = desiredInstanceCount(spec, workers);
+  const placement = desiredPlacement(service, spec, workers);
+  const version = serviceVersionOf(shape);
+  const old = generationsOf(running)
+    .filter((one) => one.count > 0)
+    .toSorted((a, b) => a.first - b.first);
+  const next: Generation = {
+    generation: Math.max(0, ...running.map(({ generation }) => generation)) + 1,
+    version,
+    first: highestInstanceNumber(running) + 1,
+    count,
+  };
+  const after = minAvailableOf(spec, count);
+  const oldCount = old.reduce((sum, one) => sum + one.count, 0);
+  const plan = {
+    zone,
+    service,
+    spec,
+    ...formerObjectsOf(request.specified),
+    ...replacedDeployment(request),
+    shape,
+    old,
+    next,
+    placement,
+    ...(placedAt === undefined ? {} : { placedAt }),
+    object: statefulSet({ service, ...next, shape }),
+    budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
+    definition: routingDefinitionWithFqdns(service, specInEffect(request), request.domain),
+    ...(definedAs === undefined ? {} : { definedAs }),
+    drainSeconds: spec.drain_seconds,
+    ...rolloutSettingsOf({
+      service,
+      strategy: spec.strategy,
+      options,
+      count,
+      old: inStopOrder(old, request),
+    }),
+    options,
+  };
+  return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
+}
+
+function replacedDeployment({ service, specified }: RollRequest): Pick<RollPlan, 'replaces'> {
+  const { application, name = '', namespace = '' } = specified?.from ?? {};
+  return application === undefined ? {} : { replaces: { application, service, name, namespace } };
+}
+
+/** A roll with limited surge stops a rejected version before the committed one, which has the traffic. */
+const inStopOrder = (old: readonly Generation[], { committedVersion }: RollRequest): Generation[] =>
+  old.toSorted((a, b) => Number(a.version === committedVersion) - Number(b.version === committedVersion));
+
+/** Fits a roll to the instances that an autoscaler has left. If one will scale the new version, that starts with as many. */
+export function resizeRoll(plan: RollPlan, running: readonly Generation[]): RollPlan {
+  const { service, spec, shape, options } = plan;
+  const old = generationsOf(running).filter(({ count }) => count > 0);
+  const count = Math.max(plan.next.count, ...(autoscalerOf(spec.from) ? old.map((one) => one.count) : []));
+  const next = { ...plan.next, first: highestInstanceNumber(running) + 1, count };
+  const settings = rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old });
+  return { ...plan, ...settings, old, next, object: statefulSet({ service, ...next, shape }) };
+}
+
+/** The highest instance number in use, or 0. */
+export const highestInstanceNumber = (running: readonly Pick<Generation, 'first' | 'count'>[]): number =>
+  Math.max(0, ...running.map(({ first, count }) => first + count - 1));
+
+/** The disruption budget: how many instances must keep serving during evictions. */
+export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
+  resolveInstanceCount(wanted ?? count, count);
+
+/** Returns a service's routing definition with full host names. Its own name is omitted, as that is always routed. */
+export function routingDefinitionWithFqdns(
+  service: string,
+  spec: ServiceSpec,
+  domain: string,
+): ServiceDefinition {
+  const definition = serviceDefinitionOf(spec, servicePodSettingsOf(spec));
+  const others = definition.publicNames.filter((name) => name !== service);
+  return { ...definition, publicNames: others.map((name) => `${name}.${domain}`) };
+}
+
+/** @throws {InvalidInput} if the service has no node to run on, or uses something that the zone does not allow */
+export function assertServiceCanRun(request: RollRequest): void {
+  const { zone, service, spec, workers } = request;
+  const { hasServicesAuthority = false, isMonitored = false } = request;
+  assertZoneAllows(service, specInEffect(request), request);
+  if (!hasServicesAuthority) assertNoServiceCredentials(zone, service, spec);
+  assertSecretVersions(service, spec);
+  if (!isMonitored) assertMetricGateHasPrometheus(service, spec.strategy);
+  assertEnoughWorkers(service, spec, workers, desiredInstanceCount(spec, workers));
+}
+
+/** Says how clients reach a service. */
+export function routingText(service: string, definition: ServiceDefinition): string {
+  const names = [service, ...definition.publicNames].join(', ');
+  const reached =
+    definition.scheme !== 'tcp'
+      ? `${definition.scheme.toUpperCase()}${definition.proxy?.http2 ? '/2' : ''} by name (${names})${definition.signIn ? ' for signed-in users' : ''}, port ${definition.port} of instances`
+      : definition.hostPort === undefined
+        ? 'not published'
+        : `TCP port ${definition.hostPort}`;
+  return `${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`;
+}
+
+/** Formats a roll's plan for approval. */
+export function formatRollPlan(plan: RollPlan): string {
+  const { service, spec, shape, old, next, placement, placedAt } = plan;
+  const { budget, definition, drainSeconds, soakSeconds } = plan;
+  const from = old.map((one) => `${formatServiceInstanceRange(service, one)} (${one.version})`).join(', ');
+  return [
+    `${service}: ${old.length === 0 ? 'start' : `replace ${from} by`} ${formatServiceInstanceRange(service, next)} (${next.version})`,
+    shape.unit
+      ? `  unit       ${service}@.service of the machines' image`
+      : `  images     ${serviceContainersOf(spec)
+          .map(({ image }) => image)
+          .join(', ')}`,
+    `  nodes      ${placementNodesText(placement)}${formatPlacementChangeNote(placement, placedAt)}`,
+    `  routing    ${routingText(service, definition)}`,
+    ...(shape.static
+      ? ['  static     routers keep instances that fail their health check, on machines of 0.3.0 or later']
+      : []),
+    ...spec.service_credentials.map(
+      (one) => `  keys       ${formatServiceCredential(one)}, generated on each node`,
+    ),
+    ...formatSecretsForPlan(spec).map((line) => `  ${line}`),
+    ...(plan.options.rollback
+      ? ['  rollback   no canary, metric gate or error check; --with-checks runs them']
+      : []),
+    ...rolloutSettingsText(plan).map((line) => `  ${line}`),
+    ...(plan.replaces
+      ? [`  delete     Deployment ${plan.replaces.name}; the other objects of its application stay`]
+      : []),
+    ...objectChangeLines(spec.from, plan.former).map((line) => `  ${line}`),
+    ...(spec.from
+      ? []
+      : [
+          `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
+        ]),
+    `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
+  ].join('\n');
+}
+
+/** @throws {InvalidInput} if the service has no eligible worker node, or too few for `one_per_node` */
+function assertEnoughWorkers(
+  service: string,
+  { scheduling_group: group, num_instances: value, one_per_node: isAlone }: ServiceSpec,
+  workers: readonly WorkerNode[],
+  count: number,
+): void {
+  const eligible = workerNodesInGroup(workers, group).length;
+  const path = `${service}.${eligible === 0 && group !== undefined ? 'scheduling_group' : 'num_instances'}`;
+  const refuse = (given: unknown, expected: string): never => {
+    throw new InvalidInput(`service "${service}"`, [{ path, value: given, expected }]);
+  };
+  if (eligible > 0 && isAlone && count > eligible)
+    refuse(value, `at most ${eligible}, the number of eligible worker nodes, because one_per_node is set`);
+  if (eligible > 0) return;
+  if (group === undefined) refuse(value, 'a zone with workers');
+  const groups = [...new Set(workers.flatMap((worker) => worker.groups))].toSorted();
+  const known = groups.length > 0 ? `one of ${groups.join(', ')}` : '"workers[].groups" of the zone file';
+  refuse(group, `a group that has worker nodes: ${known}`);
+}
