@@ -2,7 +2,7 @@
 import type { EC2Client, Filter, Instance } from '@aws-sdk/client-ec2';
 import { collectPages } from '../domain/pagination.ts';
 import { observeControlPlane, type ControlPlaneState } from '../domain/zone/state/control-plane.ts';
-import type { ZoneManifest } from '../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../domain/zone/state/zone-manifest.ts';
 import type { Tags } from '../domain/zone/state/releases.ts';
 
 interface Ec2 {

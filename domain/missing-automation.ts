@@ -3,7 +3,7 @@ import { reasonOf } from './failures/failure.ts';
 import { backupScheduleId, findSchedule, type ScheduleClient } from './schedule-client.ts';
 import type { Automation } from './zone/spec/settings-request.ts';
 import { zoneWatchWorkflowId } from './zone/automation/watch.ts';
-import type { ZoneManifest } from './zone/state/manifest.ts';
+import type { ZoneManifest } from './zone/state/zone-manifest.ts';
 import { hasSpotPool, spotWatchWorkflowId } from './zone/automation/spot.ts';
 
 /** The part of Temporal's client that is used here. */

@@ -1,4 +1,4 @@
-/** The one way from any front end to an operation's checks and plan, which are in `operations/<type>.ts`. */
+/** The one way from any front end to an operation's checks and plan, which are in `requests/<type>.ts`. */
 import { extname } from 'node:path';
 import { InvalidInput } from '../domain/errors.ts';
 import { inputLimitIssue } from '../domain/input/limits.ts';
@@ -25,7 +25,7 @@ export interface OperationModule<T extends OperationType = OperationType> {
 
 /** Loads one module, so that planning one operation does not load the AWS clients of all. */
 export const loadOperationModule = <T extends OperationType>(type: T): Promise<OperationModule<T>> =>
-  import(`./operations/${type.replaceAll(/(?<=.)[A-Z]/g, '-$&').toLowerCase()}${extname(import.meta.url)}`);
+  import(`./requests/${type.replaceAll(/(?<=.)[A-Z]/g, '-$&').toLowerCase()}${extname(import.meta.url)}`);
 
 /**
  * Validates a short input, checks that the operation is possible, and returns its plan. It changes nothing.

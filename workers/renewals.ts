@@ -17,7 +17,7 @@ import { deliverSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
-import { manifestKey } from '../domain/zone/state/manifest.ts';
+import { manifestKey } from '../domain/zone/state/zone-manifest.ts';
 import { writeLog } from './log.ts';
 
 type Signer = Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>;

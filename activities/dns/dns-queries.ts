@@ -10,7 +10,7 @@ import {
 } from '../../domain/network/dns.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

@@ -24,7 +24,7 @@ import { parseStoredDocument, parseStoredJsonText } from '../../domain/store/for
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { oauthRegistrationSecretName, signInSecretName } from '../../domain/zone/spec/sign-in.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { s3BackupStore, type BackupName } from '../cloud/store/backups.ts';

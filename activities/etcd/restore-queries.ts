@@ -8,7 +8,7 @@ import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { assertKubernetesCompatible, restoreRefusal } from '../../domain/plans/etcd/restore-checks.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isNotFound } from '../cloud/aws/errors.ts';
 import { describeBackup, s3BackupStore, type BackupName } from '../cloud/store/backups.ts';

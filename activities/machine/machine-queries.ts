@@ -18,7 +18,7 @@ import {
   manifestKey,
   resourceRefsByStep,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import {
   directorsInZoneManifest,
   unhealthyInstanceKeys,

@@ -18,7 +18,7 @@ import {
   type InterruptedNode,
   type SpotNode,
 } from '../../domain/zone/automation/spot.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import { temporalNow } from '../runtime/clock.ts';

@@ -4,7 +4,7 @@ import { HOUR } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { encryptionKeyOfRecoverySet, recoverySetKey } from '../../domain/backups/recovery-set.ts';
 import { borrowedBackupsPrefix, type ObjectSource } from '../../domain/objects/source.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { COPY_PART_BYTES, copyS3ObjectVersion } from '../cloud/store/multipart-copy.ts';

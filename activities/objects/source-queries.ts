@@ -4,7 +4,7 @@ import {
   type ObjectSource,
   requireAttachedObjectSource,
 } from '../../domain/objects/source.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { describeBackup } from '../cloud/store/backups.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';

@@ -20,7 +20,7 @@ import {
 } from '../../domain/store/plan.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import { imagesToLaunch } from '../../domain/zone/state/releases.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

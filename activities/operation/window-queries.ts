@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
 import { assumptionsOfUpdate } from '../../domain/plans/zone/update-assumptions.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';

@@ -13,7 +13,7 @@ import {
 import { membersOf } from '../../domain/pki/keyset.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { FORMAT_METADATA, parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { deleteS3ObjectVersion, putObject, readObject } from '../cloud/store/objects.ts';

@@ -4,7 +4,7 @@ import { rbacGroupForAccessLevel } from '../../domain/access.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { parseStoredDocument } from '../../domain/store/formats.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { readObject } from '../cloud/store/objects.ts';

@@ -9,7 +9,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { certificatesOfBundle } from '../../domain/pki/keyset.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateAuthoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import { ISSUER_KEYS_STEP } from '../../domain/zone/steps/outside-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

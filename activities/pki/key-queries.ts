@@ -3,7 +3,7 @@ import { FAILURES, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { authority } from '../../domain/resources/authority.ts';
 import { parseStoredDocument } from '../../domain/store/formats.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';

@@ -4,7 +4,7 @@ import { rotationOrderSchema, type RotationOrder } from '../../domain/pki/rotati
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { FORMAT_METADATA, parseStoredDocument } from '../../domain/store/formats.ts';
-import type { ManifestEntry, ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry, ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { putObject, type StoredObject } from '../cloud/store/objects.ts';
 import { machineStoreKeys, readExistingCsrs, signMachineCsrs } from './machine-document.ts';

@@ -7,7 +7,7 @@ import {
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { directorsWithoutSecretsKey } from '../../domain/plans/zone/encrypt-secrets.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { caObjectNames, encryptionContextOf, loadCaKeyPair, openKeyset } from './authority-store.ts';

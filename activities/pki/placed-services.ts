@@ -7,7 +7,7 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { currentServicesRecord, zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import type { SecretGroup } from './service-secrets.ts';

@@ -1,7 +1,7 @@
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { requestIdForServiceSecrets, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   MAX_ENCRYPTED_RESOURCES_BYTES,
   RESOURCE_SECRETS_ID,

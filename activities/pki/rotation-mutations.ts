@@ -18,7 +18,7 @@ import { authority } from '../../domain/resources/authority.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { FORMAT_METADATA, parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
-import { manifestKey, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateAuthorityStepId } from '../../domain/zone/steps/access-steps.ts';
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

@@ -16,7 +16,7 @@ import { formerSettingsOfInstance } from '../../domain/zone/layout/former-settin
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { planExistingMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';

@@ -3,7 +3,7 @@ import type { PlanSources } from '../../domain/plans/planners.ts';
 import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { MAX_ZONES } from '../../domain/zone/layout/addresses.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';

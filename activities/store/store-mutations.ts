@@ -4,7 +4,7 @@ import type { Fence } from '../../domain/lock/fence.ts';
 import { operationFolder, storeKeyOfTextPage, type TextPageId } from '../../domain/store/operation-text.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { storePrefixesWrittenByMachines } from '../../domain/plans/zone/destroy.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertFencingTokenIsCurrent, createFencingTokenReader } from '../cloud/fences.ts';

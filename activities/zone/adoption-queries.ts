@@ -5,7 +5,7 @@ import {
   planAdoption,
   type AdoptionPlan,
 } from '../../domain/plans/zone/adopt.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';

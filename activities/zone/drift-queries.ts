@@ -4,7 +4,7 @@ import { truncate, truncateLines } from '../../domain/text/truncate.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import type { ResourceDrift } from '../../domain/plans/zone/drift.ts';
-import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';
 import { createHandlerContext } from '../runtime/handler-context.ts';

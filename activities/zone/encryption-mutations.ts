@@ -8,7 +8,7 @@ import {
   directorsWithoutSecretsKey,
 } from '../../domain/plans/zone/encrypt-secrets.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';

@@ -15,7 +15,7 @@ import {
   type RotationProgress,
   type ZoneManifest,
   type ZoneState,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import {
   withUpgradedKubernetes,
   type NewKubernetesVersion,

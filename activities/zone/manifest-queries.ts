@@ -12,7 +12,7 @@ import {
   type ManifestEntrySelector,
   type ZoneOverview,
   assertZoneIsNew,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
 import { assertObjectWritable, type S3ObjectLocation } from '../cloud/store/objects.ts';

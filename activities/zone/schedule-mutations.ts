@@ -25,7 +25,7 @@ import {
   zoneWatchStartOptions,
   zoneWatchStoreKey,
 } from '../../domain/zone/automation/watch.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/manifests.ts';

@@ -5,7 +5,7 @@ import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { storePrefixesWrittenByMachines } from '../../domain/plans/zone/destroy.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneWithoutManifest } from '../../domain/plans/zone/wipe.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { assertZoneWipeable, planWipe, type ZoneWithoutManifest } from '../../domain/plans/zone/wipe.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readEnvironmentDnsState } from '../cloud/store/environment.ts';

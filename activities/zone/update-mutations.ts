@@ -20,7 +20,7 @@ import { resources, type Kind, type RefOf } from '../../domain/resources/index.t
 import type { ResourceUpdate } from '../../domain/zone/state/amend.ts';
 import type { ZoneWithoutManifest } from '../../domain/plans/zone/wipe.ts';
 import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
-import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ResourceRef } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { LoadBalancerPorts } from '../cloud/aws/load-balancer-ports.ts';
 import { sweepScopeFilters } from '../cloud/aws/tags.ts';

@@ -10,7 +10,7 @@ import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { encryptionConfigurationFor } from '../../activities/pki/secrets-encryption.ts';
 import { generateKey } from '../../agents/host/key-pairs.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { startApiServer } from '../../test/activities/api-server-fixture.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';

@@ -18,7 +18,7 @@ import { grepExpression, tailLength, type LogFilter, type LogLine } from '../../
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { OPERATIONS_FOLDER } from '../../domain/store/operation-text.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { describeInstances } from '../../connections/ec2-readers.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { findZone } from '../../planning/zones/find-zone.ts';

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { configHome } from '../../connections/contexts.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneCredentials } from './credentials.ts';
 
 const named = z.array(z.looseObject({ name: z.string() })).nullish();

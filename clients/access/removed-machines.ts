@@ -1,8 +1,8 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { findOperationRecord } from '../operations/records.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { findOperationRecord } from '../runs/records.ts';
 import { findMachine, listZoneMachines } from '../../planning/zones/machines.ts';
 
 /**

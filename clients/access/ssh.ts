@@ -6,7 +6,7 @@ import { join as shellJoin } from 'shlex';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findZone } from '../../planning/zones/find-zone.ts';
 import {
   findMachine,

@@ -8,7 +8,7 @@ import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { listZoneManifests } from '../../planning/zones/manifests.ts';
+import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 import type { DoctorContext } from './permissions.ts';
 
 /** Loads each key: on a Temporal worker's machine with that worker's role, otherwise as the user. */

@@ -22,7 +22,7 @@ import {
 } from '../../domain/attached-cluster.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { currentUserIdentity } from '../operations/actor.ts';
+import { currentUserIdentity } from '../runs/actor.ts';
 import { contextForAttaching } from './attach-context.ts';
 import { listZoneBackups } from '../../planning/etcd/backups.ts';
 

@@ -5,7 +5,7 @@ import { drillId } from '../../domain/etcd/drill-settings.ts';
 import { recoveryReportSchema, recoveryTimeText, type RecoveryReport } from '../../domain/recovery/report.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import { operationSummaryFromRecord, readOperationRecords } from '../operations/records.ts';
+import { operationSummaryFromRecord, readOperationRecords } from '../runs/records.ts';
 
 export interface DrillSummary {
   readonly operation: string;

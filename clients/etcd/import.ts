@@ -19,7 +19,7 @@ import { replicaKeys, type CopyRecord } from '../../domain/backups/replica.ts';
 import { withBackupPinned } from '../../domain/etcd/retention-record.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
-import { manifestKey, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { verifyAwsAccount } from '../../planning/account/account.ts';
 import { tryKey } from '../../planning/secrets/sealing.ts';
 import { chooseBackup, updateZoneBackupRetention } from '../../planning/etcd/backups.ts';

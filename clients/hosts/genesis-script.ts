@@ -24,9 +24,9 @@ import {
   prepareNewZone,
   readNewZoneSpec,
   type PricedZone,
-} from '../../planning/operations/create-zone.ts';
+} from '../../planning/requests/create-zone.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
-import { startOperation, type StartableRequest, type StartFunction } from '../operations/start.ts';
+import { startOperation, type StartableRequest, type StartFunction } from '../runs/start.ts';
 import {
   downloadRecipe,
   findRecipe,

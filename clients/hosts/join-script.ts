@@ -5,7 +5,7 @@ import { formatTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { externalHostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin } from '../../domain/plans/node/join.ts';
-import { zoneOverview } from '../../domain/zone/state/manifest.ts';
+import { zoneOverview } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { formatTable } from '../../planning/text/table.ts';
 import { findActiveZone } from '../../planning/zones/find-zone.ts';
@@ -20,7 +20,7 @@ import {
   writeScript,
   type HostScriptOptions,
 } from './host-script.ts';
-import { formatNodeJoinResult } from '../../planning/operations/node-join.ts';
+import { formatNodeJoinResult } from '../../planning/requests/node-join.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 

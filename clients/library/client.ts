@@ -4,7 +4,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
-import { currentUserIdentity } from '../operations/actor.ts';
+import { currentUserIdentity } from '../runs/actor.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
 import type { ConnectOptions, ListedOperation, ListFilter, Zonewright } from './api.ts';
 import { asLibraryCall, LibraryConnection } from './connection.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { NamespaceNotFoundError, WorkflowFailedError, type Client } from '@temporalio/client';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
-import { pollOperation, queryFinalProgress, type OperationSnapshot } from '../operations/explain.ts';
+import { pollOperation, queryFinalProgress, type OperationSnapshot } from '../runs/explain.ts';
 import { toOperationFailure } from '../../planning/runs/outcome.ts';
 import type { FollowOutcome } from '../terminal/conclude.ts';
 import type { ScreenState } from '../terminal/presenter.ts';

@@ -9,9 +9,9 @@ import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity } from '../../domain/text/actors.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import { controlOperation, type ControlRequest, type OperationControl } from '../operations/controls.ts';
+import { controlOperation, type ControlRequest, type OperationControl } from '../runs/controls.ts';
 import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe.ts';
-import { explainOperation, type OperationStatusWithSource } from '../operations/explain.ts';
+import { explainOperation, type OperationStatusWithSource } from '../runs/explain.ts';
 import type { FollowOutcome } from '../terminal/conclude.ts';
 import { followRun, type FollowRunOptions, type OperationRun } from './follow.ts';
 
@@ -73,8 +73,8 @@ export class OperationHandle<R = unknown> {
     } catch (error) {
       if (!(error instanceof UnknownOperation)) throw error;
       // Loaded only here, because reading a record needs the AWS SDK.
-      const { withStoredOperationFallback } = await import('../operations/history.ts');
-      const { operationStatusFromRecord } = await import('../operations/records.ts');
+      const { withStoredOperationFallback } = await import('../runs/history.ts');
+      const { operationStatusFromRecord } = await import('../runs/records.ts');
       const record = await withStoredOperationFallback<never>(this.session, this.id, Promise.reject(error));
       return { explanation: operationStatusFromRecord(record), from: 'record', unpolled: [] };
     }

@@ -11,7 +11,7 @@ import { findRunningRoll } from '../../planning/services/concurrent-roll.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import type { Requester } from '../operations/start-options.ts';
+import type { Requester } from '../runs/start-options.ts';
 import type {
   Operation,
   OperationInputs,

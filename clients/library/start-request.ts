@@ -2,8 +2,8 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe.ts';
-import type { Requester } from '../operations/start-options.ts';
-import { startOperation, type StartableRequest } from '../operations/start.ts';
+import type { Requester } from '../runs/start-options.ts';
+import { startOperation, type StartableRequest } from '../runs/start.ts';
 import { OperationHandle } from './operation-handle.ts';
 
 /**

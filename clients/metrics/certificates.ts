@@ -5,7 +5,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
-import { listZoneManifests } from '../../planning/zones/manifests.ts';
+import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 
 /** How long to cache the metrics. Each refresh reads one S3 object per machine. */
 const REFRESH_MS = 15 * MINUTE;

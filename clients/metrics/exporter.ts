@@ -5,7 +5,7 @@ import type { Client } from '@temporalio/client';
 import { Gauge, Registry } from 'prom-client';
 import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
-import { checkTaskQueues } from '../operations/queues.ts';
+import { checkTaskQueues } from '../runs/queues.ts';
 import { BackupMetrics } from './backups.ts';
 import { CertificateMetrics } from './certificates.ts';
 import { OperationMetrics } from './operations.ts';

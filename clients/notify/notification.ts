@@ -2,7 +2,7 @@
 import type { OperationQuestion } from '../../domain/explain.ts';
 import type { OperationSummary } from '../../planning/runs/operations.ts';
 import type { OperationFailure } from '../../planning/runs/outcome.ts';
-import type { RequiredTaskQueue } from '../operations/queues.ts';
+import type { RequiredTaskQueue } from '../runs/queues.ts';
 
 export const NOTIFICATION_EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as const;
 export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];

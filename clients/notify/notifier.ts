@@ -11,7 +11,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { parseStoredJsonText, skipUnreadable } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
-import { checkTaskQueues, type QueueStatus } from '../operations/queues.ts';
+import { checkTaskQueues, type QueueStatus } from '../runs/queues.ts';
 import type { NotificationEvent, Notification } from './notification.ts';
 import {
   pruneOutbox,

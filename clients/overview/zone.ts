@@ -4,7 +4,7 @@ import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { OperationQuestion } from '../../domain/explain.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneEndpoints, type ZoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { COMPONENT_VERSIONS } from '../../domain/zone/spec/versions.ts';

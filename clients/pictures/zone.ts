@@ -8,7 +8,7 @@ import {
 } from '../../domain/zone/layout/addresses.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { chooseNatGatewayAzLetter, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../../planning/zones/machines.ts';

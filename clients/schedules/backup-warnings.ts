@@ -3,7 +3,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { backupWarnings } from '../../domain/backups/freshness.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { listZoneBackups } from '../../planning/etcd/backups.ts';
 import { findMissingAutomation } from '../../domain/missing-automation.ts';
 

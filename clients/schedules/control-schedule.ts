@@ -1,7 +1,7 @@
 import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
-import { currentUserIdentity } from '../operations/actor.ts';
+import { currentUserIdentity } from '../runs/actor.ts';
 import { describeSchedule } from '../../planning/runs/read-schedules.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 

@@ -8,7 +8,7 @@ import { upsertSchedule } from '../../domain/schedule-client.ts';
 import { scheduleOf } from '../../domain/scheduled-operation.ts';
 import { type Cadence, MIN_SCHEDULE_INTERVAL_MS, type StoredSchedule } from '../../domain/schedules.ts';
 import type { OperationRequest } from '../../planning/request.ts';
-import type { Requester } from '../operations/start-options.ts';
+import type { Requester } from '../runs/start-options.ts';
 
 /** The shortest backup interval that 0.1.0 allowed. It is still accepted, with a deprecation warning. */
 const DEPRECATED_BACKUP_INTERVAL_MS = 5 * MINUTE;

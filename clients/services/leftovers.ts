@@ -6,7 +6,7 @@ import { zoneLockDocumentKey } from '../../domain/lock/fence.ts';
 import { lockStateSchema, type LockHolder } from '../../domain/lock/leases.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { serviceLeftovers, type ServiceLeftovers } from '../../domain/services/state/leftovers.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { readZoneStateForManifest } from '../../planning/zones/zone-state.ts';
 import { findByWorkflowId } from '../../planning/running-operation.ts';
 import { describeRunningServices } from '../../planning/services/running-services.ts';

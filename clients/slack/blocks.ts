@@ -10,7 +10,7 @@ import {
 } from '../../domain/explain.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 import type { OperationSummary } from '../../planning/runs/operations.ts';
-import { isRetryCausedByError } from '../operations/retries.ts';
+import { isRetryCausedByError } from '../runs/retries.ts';
 import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';

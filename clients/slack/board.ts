@@ -10,7 +10,7 @@ import {
   operationStatusFromMemo,
   pollOperation,
   type OperationSnapshot,
-} from '../operations/explain.ts';
+} from '../runs/explain.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { renderOperationMessage } from './blocks.ts';

@@ -1,7 +1,7 @@
 /** Parses a slash command with the CLI's own definition of that command. This file holds all that differs in Slack. */
 import { Command, CommanderError, type Argument, type Option, type OptionValues } from 'commander';
 import { ClientError } from '../../connections/errors.ts';
-import type { OperationCommand } from '../operations/operation-commands.ts';
+import type { OperationCommand } from '../runs/operation-commands.ts';
 import { resolveFile, resolveRecipe, type BotFolders } from './files.ts';
 
 export interface ParsedCommand {

@@ -1,6 +1,6 @@
 /** Ephemeral replies, which only the requesting user sees. */
 import { describeError } from '../terminal/failures.ts';
-import type { OperationCommand } from '../operations/operation-commands.ts';
+import type { OperationCommand } from '../runs/operation-commands.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import type { SlackMessage } from './channel.ts';

@@ -1,6 +1,6 @@
 /** Runs the Slack bot until the process is signalled to stop. */
 import { withTemporal } from '../../connections/session.ts';
-import type { OperationCommand } from '../operations/operation-commands.ts';
+import type { OperationCommand } from '../runs/operation-commands.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { SlackBot } from './bot.ts';

@@ -14,10 +14,10 @@ import { OperationHandle } from '../library/operation-handle.ts';
 import { requestIdOf, startRequest } from '../library/start-request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import { UnknownOperation } from '../../planning/runs/describe.ts';
-import type { OperationCommand } from '../operations/operation-commands.ts';
+import type { OperationCommand } from '../runs/operation-commands.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { parseStartOptions, type Requester } from '../operations/start-options.ts';
+import { parseStartOptions, type Requester } from '../runs/start-options.ts';
 import { cadenceFromOptions } from '../schedules/cadence-options.ts';
 import type { SlackMessage } from './channel.ts';
 import {

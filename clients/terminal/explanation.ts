@@ -3,7 +3,7 @@ import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
 import { formatTable } from '../../planning/text/table.ts';
-import type { OperationStatusWithSource } from '../operations/explain.ts';
+import type { OperationStatusWithSource } from '../runs/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { formatUnpolledQueueWarning, formatOperationWaitLines } from './screen.ts';

@@ -1,5 +1,5 @@
 /** How plans and running operations are shown. The demo replaces the usual display with a shorter one. */
-import type { OperationSnapshot } from '../operations/explain.ts';
+import type { OperationSnapshot } from '../runs/explain.ts';
 
 /** The state of an operation at one moment. */
 export type ScreenState = Pick<OperationSnapshot, 'progress' | 'explanation' | 'unpolled'>;

@@ -12,7 +12,7 @@ import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
-import { isRetryCausedByError } from '../operations/retries.ts';
+import { isRetryCausedByError } from '../runs/retries.ts';
 import { wrapToColumns } from '../../planning/text/columns.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';

@@ -3,7 +3,7 @@ import { formatDuration } from '../../domain/durations.ts';
 import { retentionRulesText } from '../../domain/etcd/retention.ts';
 import { rotationWarnings } from '../../domain/pki/rotation.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { formatTable } from '../../planning/text/table.ts';
 import type { MachineView } from '../../planning/zones/machines.ts';
 import { autoReplaceStatusLines } from '../../planning/zones/watch.ts';

@@ -38,7 +38,7 @@ import {
 } from '../../planning/zones/read-spec.ts';
 import type { FileKind } from './file-kinds.ts';
 import { holdsKubernetesObjects } from '../../planning/applications/read.ts';
-import { MANIFEST_FILE_NAME } from '../../planning/zones/manifest-files.ts';
+import { MANIFEST_FILE_NAME } from '../../planning/kubernetes-manifests/files.ts';
 
 export interface FileError {
   /** The file that has the error: the checked file, or the recipe that it names. */

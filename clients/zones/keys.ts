@@ -16,7 +16,7 @@ import { SECRETS_ENCRYPTION_KEY } from '../../domain/pki/secrets-encryption.ts';
 import { authority } from '../../domain/resources/authority.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
-import type { ManifestEntry, ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry, ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { CONCURRENCY, proxyCertificate } from './certificates.ts';
 
 export interface ListedKey {

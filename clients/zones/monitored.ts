@@ -1,8 +1,8 @@
 import type { AwsClients } from '../../connections/aws.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { listAttachedClusters } from '../../planning/etcd/attached-clusters.ts';
-import { listZoneManifests } from '../../planning/zones/manifests.ts';
+import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 
 export type MonitoredCluster = Pick<ZoneManifest, 'zone' | 'createdAt'>;
 

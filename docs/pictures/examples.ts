@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ZoneOverview } from '../../clients/overview/zone.ts';
-import { operationSummaryFromRecord, type OperationRecord } from '../../clients/operations/records.ts';
+import { operationSummaryFromRecord, type OperationRecord } from '../../clients/runs/records.ts';
 import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
 import {

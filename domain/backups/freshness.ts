@@ -2,7 +2,7 @@
 import { countCronRuns, parseCron } from '../cron.ts';
 import { formatDuration } from '../durations.ts';
 import { cadenceText, type Cadence, type StoredSchedule } from '../schedules.ts';
-import type { ZoneManifest } from '../zone/state/manifest.ts';
+import type { ZoneManifest } from '../zone/state/zone-manifest.ts';
 import { CLOCK_TOLERANCE_MS } from '../etcd/backup-times.ts';
 import type { RetentionCandidate } from '../etcd/retention.ts';
 import { isAttachedClusterName } from '../attached-cluster.ts';

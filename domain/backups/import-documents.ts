@@ -4,7 +4,7 @@ import { authority } from '../resources/authority.ts';
 import { ownerTags } from '../resources/resource.ts';
 import { OAUTH2_REGISTRATIONS_PREFIX } from '../services/spec/oauth2.ts';
 import { resourceSecretsFolder } from '../zone/kubernetes/resource-secrets.ts';
-import { manifestKey, type ZoneManifest } from '../zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../zone/state/zone-manifest.ts';
 import type { RecoveryDocument, RecoverySet } from './recovery-set.ts';
 import { BUNDLES_FOLDER } from '../services/spec/deployment.ts';
 

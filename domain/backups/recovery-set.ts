@@ -8,7 +8,7 @@ import { SECRETS_ENCRYPTION_KEY } from '../pki/secrets-encryption.ts';
 import { currentServicesRecord } from '../services/state/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema, type ServicesRecord } from '../services/state/record.ts';
 import { parseStoredJsonText } from '../store/formats.ts';
-import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../zone/state/manifest.ts';
+import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../zone/state/zone-manifest.ts';
 import { backupKeys, backupOriginSchema } from '../etcd/backup.ts';
 import {
   currentRevisions,

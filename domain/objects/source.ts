@@ -4,7 +4,7 @@ import { backupsPrefix, type SnapshotRecord } from '../etcd/backup.ts';
 import { isProven, type Backup } from '../etcd/catalogue.ts';
 import { encryptionKeyOfRecoverySet, type RecoverySet } from '../backups/recovery-set.ts';
 import { minorVersionOf } from '../zone/spec/versions.ts';
-import { assertZoneActive, zoneOverview, type ZoneManifest } from '../zone/state/manifest.ts';
+import { assertZoneActive, zoneOverview, type ZoneManifest } from '../zone/state/zone-manifest.ts';
 import type { AttachedCluster } from '../attached-cluster.ts';
 
 export interface ObjectSource {

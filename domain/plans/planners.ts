@@ -25,7 +25,7 @@ import { planJoin } from './node/join.ts';
 import { selectorForMachineResources } from '../zone/layout/machine-names.ts';
 import { planLabels } from './node/label.ts';
 import type { RenderUserData } from '../zone/steps/machine-steps.ts';
-import { zoneOverview, selectManifestEntries, type ZoneManifest } from '../zone/state/manifest.ts';
+import { zoneOverview, selectManifestEntries, type ZoneManifest } from '../zone/state/zone-manifest.ts';
 import { planMigration } from './zone/migrate.ts';
 import { planZone } from './zone/create.ts';
 import type { Route53RecordSet } from '../zone/dns/environment-records.ts';

@@ -16,7 +16,7 @@ import {
   type SecretVersionsByName,
 } from '../services/state/secret-versions.ts';
 import { parseStoredJsonText } from '../store/formats.ts';
-import type { ZoneManifest } from '../zone/state/manifest.ts';
+import type { ZoneManifest } from '../zone/state/zone-manifest.ts';
 import { latestBackup } from '../etcd/latest.ts';
 
 /** How the client or the activity reads the zone store. */

@@ -14,7 +14,7 @@ import type { UserDocument } from '../input/yaml-file.ts';
 import { PendingBundles } from '../secrets/bundles.ts';
 import { openServices } from '../services/read-services.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { listManifestsToFindZone } from '../zones/manifests.ts';
+import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
 import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { readZoneState } from '../zones/zone-state.ts';
 import { serviceNameFor } from './services.ts';

@@ -5,7 +5,7 @@ import { InvalidInput, validateAll } from '../../domain/errors.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { SERVICE_NAME_PATTERN } from '../../domain/services/spec/attributes.ts';
 import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
-import { readKubernetesManifests, type ObjectWithOrigin } from '../zones/manifest-files.ts';
+import { readKubernetesManifests, type ObjectWithOrigin } from '../kubernetes-manifests/files.ts';
 import { Application, type ServiceFromManifests } from '../compat/stateful-set-manifests/application.ts';
 import { applicationObjects, isDeployment, labelOf, type ManifestObject } from './read.ts';
 import { mapAt } from '../../domain/applications/references.ts';

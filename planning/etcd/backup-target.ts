@@ -3,7 +3,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { AttachedCluster } from '../../domain/attached-cluster.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { readClusterRecord } from './attached-clusters.ts';
 

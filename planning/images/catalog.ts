@@ -3,7 +3,7 @@ import type { Image } from '@aws-sdk/client-ec2';
 import { SECURITY_UPDATES_TAG } from '../../domain/plans/image/bake.ts';
 import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { describeInstances } from '../../connections/ec2-readers.ts';

@@ -17,7 +17,7 @@ import { nearestWord } from '../../domain/text/spelling.ts';
 import { readUserFile, readYamlFile, type UserDocument, readPastLimit } from '../input/yaml-file.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
-import { kubernetesObjectsIn, readKubernetesManifests } from '../zones/manifest-files.ts';
+import { kubernetesObjectsIn, readKubernetesManifests } from '../kubernetes-manifests/files.ts';
 import { holdsKubernetesObjects } from '../applications/read.ts';
 import { resolveManifestPaths, servicesInManifests, type ManifestOptions } from '../applications/services.ts';
 import { MAX_RENDERED_RESOURCES_BYTES } from '../../domain/zone/kubernetes/initial-resources.ts';

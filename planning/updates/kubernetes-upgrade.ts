@@ -19,7 +19,7 @@ import {
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import { machineKubernetesVersions } from '../../domain/zone/state/kubernetes-versions.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
 import type { RequestDependencies } from '../sources.ts';

@@ -9,7 +9,7 @@ import { backupsChangeLines } from '../../domain/plans/zone/backup-settings.ts';
 import { labelsText } from '../../domain/plans/node/label.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { PlannedMachineChange } from '../../domain/plans/zone/update-core.ts';
 import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/plans/zone/update.ts';

@@ -24,7 +24,7 @@ import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resou
 import type { SettingsRequest } from '../../domain/zone/spec/settings-request.ts';
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
 import {
   renderInitialResources,

@@ -20,7 +20,7 @@ import type { UpdateRequest } from '../../domain/plans/zone/update.ts';
 import { httpsCertificatesFolder } from '../../domain/zone/spec/https.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -10,7 +10,7 @@ import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import type { CloudRole } from '../../domain/zone/spec/cloud-roles.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { findVerifiedImage } from '../images/catalog.ts';
 import { findZoneImage } from '../images/source-image.ts';

@@ -11,12 +11,12 @@ import {
   type InitialResourceSource,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { HelmHook, ObjectsByHelmInstallPhase } from '../../domain/zone/kubernetes/resource-stages.ts';
-import { parseKubernetesManifests } from './manifest-text.ts';
+import { parseKubernetesManifests } from '../kubernetes-manifests/text.ts';
 import {
   extractKubernetesObjects,
   type ObjectWithOrigin,
   type DocumentWithOrigin,
-} from './manifest-files.ts';
+} from '../kubernetes-manifests/files.ts';
 import { hookOf, hooksOfEvent } from '../../domain/zone/kubernetes/helm-hooks.ts';
 
 export interface HelmSettings {

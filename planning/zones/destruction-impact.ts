@@ -1,6 +1,6 @@
 /** Describes what is lost when a zone is destroyed, for the plans of `zone destroy` and `zone upgrade`. */
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
-import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { queryClusterResources } from './inspect.ts';
 import type { RequestDependencies } from '../sources.ts';
 

@@ -14,7 +14,7 @@ import {
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
 import { allPages } from '../../domain/pagination.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 
 /** Reads the record of which zone the environment's DNS points at. Returns `undefined` if none was ever promoted. */

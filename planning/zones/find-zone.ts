@@ -1,8 +1,8 @@
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { listManifestsToFindZone } from './manifests.ts';
+import { listManifestsToFindZone } from './zone-manifests.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 
 /**

@@ -30,7 +30,7 @@ import {
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderChart, type HelmSettings } from './charts.ts';
-import { readKubernetesManifests } from './manifest-files.ts';
+import { readKubernetesManifests } from '../kubernetes-manifests/files.ts';
 
 export interface RenderedResourceEntry extends RenderedResources {
   /** The document that is uploaded to the zone store for the operation. */

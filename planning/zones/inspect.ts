@@ -22,7 +22,7 @@ import type { ZoneWithoutManifest, WipePlan } from '../../domain/plans/zone/wipe
 import { ClientError } from '../../connections/errors.ts';
 import { noPollerError, TASK_PICKUP_MS, queuesWithWaitingTasks } from '../../connections/pollers.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
-import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 
 const QUERY_TIMEOUT_MS = 20_000;

@@ -7,7 +7,7 @@ import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import type { OutsideRoute } from '../../domain/zone/spec/outside-networks.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { resourceRefsByStep, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { resourceRefsByStep, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { VPC_STEP } from '../../domain/zone/steps/network-steps.ts';
 import { connectionStep } from '../../domain/zone/steps/outside-steps.ts';
 

@@ -5,7 +5,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listAvailabilityZones, chooseAvailabilityZones } from '../account/offers.ts';
 import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { initialWorkerSlots } from '../../domain/zone/layout/pool-slots.ts';
 import { poolSettingsOf } from '../../domain/zone/layout/pool-settings.ts';
 

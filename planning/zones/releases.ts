@@ -6,7 +6,7 @@ import {
   assertBordersCanRunOperation,
   type OperationOnMachine,
 } from '../../domain/zone/state/border-needs.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   findZonewrightVersionsOfMachines,
   assertImagesNotOutdated,

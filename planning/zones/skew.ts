@@ -4,7 +4,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { versionSkewProblem } from '../../domain/zone/state/version-skew.ts';
 import { imageKubernetesVersions } from '../images/source-image.ts';
 import { findZone } from './find-zone.ts';

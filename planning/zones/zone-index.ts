@@ -6,7 +6,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { listZoneManifests } from './manifests.ts';
+import { listZoneManifests } from './zone-manifests.ts';
 
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;
 

@@ -15,8 +15,8 @@ import {
 } from '../../domain/services/state/revisions.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { listZoneManifests, listManifestsToFindZone } from './manifests.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { listZoneManifests, listManifestsToFindZone } from './zone-manifests.ts';
 import { assertBordersSupportOperation, findMachineReleaseVersions } from './releases.ts';
 
 /**

@@ -13,7 +13,7 @@ import {
   withManifestEntry,
   withZoneState,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { SANDBOX_ENVIRONMENT } from '../settings.ts';

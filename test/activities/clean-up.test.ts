@@ -8,7 +8,7 @@ import { after, before, suite, test } from 'node:test';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { vpcHandler } from '../../activities/network/vpc-handlers.ts';
 import { createActivities, createTemporalActivities } from '../../activities/index.ts';
-import { findOperationRecord } from '../../clients/operations/records.ts';
+import { findOperationRecord } from '../../clients/runs/records.ts';
 import { bakeWorkflowId } from '../../domain/image/bake.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import { operations, type StartInput } from '../../domain/operations.ts';

@@ -7,7 +7,7 @@ import { resourceUpdateMutations } from '../../activities/zone/update-mutations.
 import { writeObjectText } from '../../connections/zone-store.ts';
 import type { Kind, PlanOf } from '../../domain/resources/index.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud } from './emulator.ts';

@@ -13,7 +13,7 @@ import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { iamRoleStep } from '../../domain/zone/steps/access-steps.ts';
 import { planMachineInSlot } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, withManifestEntry, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
 import { handlerRunner, uniqueOwner, retryActivity } from './run-handler.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone, withWorkers } from '../decisions/zones.ts';
 import { startCloud } from './emulator.ts';
 import { inActivity, SETTINGS } from './run-handler.ts';

@@ -17,7 +17,7 @@ import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { oauth2Client, OAUTH2_REGISTRATIONS_PREFIX } from '../../domain/services/spec/oauth2.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createSealingKey } from './lost-store.ts';

@@ -16,7 +16,7 @@ import { awsConnectionOf } from '../../connections/roles.ts';
 import { writeObjectText, readObjectText } from '../../connections/zone-store.ts';
 import { tokenIssuerBucket, tokenIssuerUrl } from '../../domain/aws/token-issuer.ts';
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { assertOutsideAccessPossible } from '../../planning/zones/outside-access.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { activeZone } from '../decisions/zones.ts';

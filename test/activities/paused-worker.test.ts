@@ -12,7 +12,7 @@ import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/lo
 import { putObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { zoneLockDocumentKey, type Fence } from '../../domain/lock/fence.ts';
 import { storePrefixesWrittenByMachines } from '../../domain/plans/zone/destroy.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { uniqueOwner } from './run-handler.ts';

@@ -17,7 +17,7 @@ import { environmentDnsQueries } from '../../activities/dns/dns-queries.ts';
 import { environmentDnsRecordsHandler } from '../../activities/dns/record-handlers.ts';
 import type { Dns } from '../../domain/network/dns.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';

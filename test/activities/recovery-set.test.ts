@@ -59,7 +59,7 @@ import {
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { secretKey, storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { backupKeyReader, deliveryReader } from '../../workers/backup-keys.ts';
 import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';

@@ -10,7 +10,7 @@ import { writeObjectText } from '../../connections/zone-store.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone, withTwin, withWorkers } from '../decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { startCloud } from './emulator.ts';

@@ -33,7 +33,7 @@ import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { findRecoveryDocument } from '../../domain/backups/recovery-set.ts';
 import { replicaKeys, type CopyRecord } from '../../domain/backups/replica.ts';
 import { replicaWorkerStatements } from '../../domain/iam/replica-policies.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { runWithEnv, type InProcessResult } from '../cli/in-process.ts';
 import { backupResponses } from '../decisions/backup-responses.ts';

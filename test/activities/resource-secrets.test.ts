@@ -34,7 +34,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { RESOURCE_SECRETS_ID, resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';

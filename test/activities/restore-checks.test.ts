@@ -10,7 +10,7 @@ import { describeBackupToRestore, restoreQueries } from '../../activities/etcd/r
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { keyQueries } from '../../activities/pki/key-queries.ts';
 import { backupKeys, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';

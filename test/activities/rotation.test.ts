@@ -35,7 +35,7 @@ import {
   withManifestEntry,
   withRotationProgress,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 import { until } from '../waiting.ts';
 import { startCloud, type Cloud } from './emulator.ts';

@@ -15,7 +15,7 @@ import { decryptForMachine } from '../../agents/host/open-sealed.ts';
 import { encryptedForMachineSchema } from '../../domain/machine-config.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { directorEncryptionKeys, SECRETS_ENCRYPTION_KEY } from '../../domain/pki/secrets-encryption.ts';
-import { manifestKey, withManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createRecordedMachines } from './known-machine.ts';

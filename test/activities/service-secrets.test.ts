@@ -32,7 +32,7 @@ import {
   secretEncryptionContext,
   storedSecretSchema,
 } from '../../domain/services/state/secret-versions.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { MetricGateSecrets } from '../../workers/gate-secrets.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';

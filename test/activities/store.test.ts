@@ -19,7 +19,7 @@ import { machineCertificatesSchema, zoneStoreKeysOfMachine } from '../../domain/
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../domain/pki/authorities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';

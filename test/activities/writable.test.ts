@@ -3,7 +3,7 @@ import { DeleteObjectCommand, HeadObjectCommand, PutObjectCommand } from '@aws-s
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { createActivities } from '../../activities/index.ts';
-import { manifestKey, newManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, newManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';

@@ -13,7 +13,7 @@ import { STSClient } from '@aws-sdk/client-sts';
 import { WorkflowFailedError, type WorkflowHandle, type WorkflowStartOptions } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
-import { findOperationRecord } from '../../clients/operations/records.ts';
+import { findOperationRecord } from '../../clients/runs/records.ts';
 import { newClaim, readProofPublicKey, signClaim } from '../../connections/proofs.ts';
 import { writeObjectText } from '../../connections/zone-store.ts';
 import { approvalPolicySchema } from '../../domain/approvals/policy.ts';

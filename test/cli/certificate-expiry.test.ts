@@ -17,7 +17,7 @@ import { DAY } from '../../domain/durations.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { earliestExpiryPerKind } from '../../domain/pki/expiry.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { issueProxyCertificate } from '../workers/zone-proxy-certificate.ts';

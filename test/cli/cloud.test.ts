@@ -30,7 +30,7 @@ import {
   findOperationRecord,
   readOperationRecords,
   type OperationRecord,
-} from '../../clients/operations/records.ts';
+} from '../../clients/runs/records.ts';
 import { zoneStoreIssues } from '../../planning/account/zone-store.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import { planPreparedZone } from '../../planning/zones/prepare.ts';
@@ -43,7 +43,7 @@ import { LOG_AGENTS } from '../../domain/machines/logs.ts';
 import { MONITORING_AGENTS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
-import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';

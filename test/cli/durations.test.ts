@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parsePercent } from '../../clients/cli/shared/numbers.ts';
 import { parseDuration, parseDurationOrZero } from '../../clients/cli/shared/operation-options.ts';
 import { setLongTimeout } from '../../clients/long-timeout.ts';
-import { parseStartOptions } from '../../clients/operations/start-options.ts';
+import { parseStartOptions } from '../../clients/runs/start-options.ts';
 import { followOperation } from '../../clients/cli/shared/follow.ts';
 import { OperationHandle } from '../../clients/library/operation-handle.ts';
 import type { TemporalSession } from '../../connections/session.ts';

@@ -15,7 +15,7 @@ import { Connection, type ConnectionOptions } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { requestZoneCredentials } from '../../clients/access/credentials.ts';
-import { controlOperation } from '../../clients/operations/controls.ts';
+import { controlOperation } from '../../clients/runs/controls.ts';
 import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
 import { withTemporal } from '../../connections/session.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';

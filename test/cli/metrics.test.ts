@@ -10,7 +10,7 @@ import { MetricsExporter } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { backupFolder, backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';

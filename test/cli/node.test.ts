@@ -7,7 +7,7 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { stringify } from 'yaml';
 import { initialZoneLayout } from '../../domain/zone/layout/layout.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
-import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { refOf, zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';

@@ -18,7 +18,7 @@ import { listOperations } from '../../planning/runs/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { waitForQuestion, control } from '../workflows/toy-runtime.ts';

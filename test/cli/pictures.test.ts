@@ -10,7 +10,7 @@ import { drawZone } from '../../clients/pictures/zone.ts';
 import { machineChangesInUpdate } from '../../planning/updates/update-plan.ts';
 import { examples } from '../../docs/pictures/examples.ts';
 import type { StepView } from '../../domain/explain.ts';
-import { machineNames } from '../../domain/zone/state/manifest.ts';
+import { machineNames } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

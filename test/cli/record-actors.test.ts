@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { operationRecordSchema, operationSummaryFromRecord } from '../../clients/operations/records.ts';
+import { operationRecordSchema, operationSummaryFromRecord } from '../../clients/runs/records.ts';
 
 function actorsIn(fields: object): unknown[] {
   const record = {

@@ -7,7 +7,7 @@ import { savingConsoleOnRollback } from '../../activities/machine/rollback-conso
 import { BootLogs, findBootedMachine } from '../../clients/access/boot-logs.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { RefOf } from '../../domain/resources/index.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { inActivity, uniqueOwner } from '../activities/run-handler.ts';
 import { BUCKET, openTestStore, type TestStore } from '../machine/stand-ins.ts';
 

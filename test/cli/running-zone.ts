@@ -11,7 +11,7 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import { manifestKey, machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';

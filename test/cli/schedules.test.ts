@@ -18,7 +18,7 @@ import { HOUR } from '../../domain/durations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { findSchedule, findZoneSchedules } from '../../domain/schedule-client.ts';
 import { cronCadence, scheduleKey, type Cadence } from '../../domain/schedules.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

@@ -20,7 +20,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { makeAuthorities, nodeFacts, type Authorities } from '../agents/machine-fixture.ts';
 import { recordedService } from '../domain/recorded-service.ts';

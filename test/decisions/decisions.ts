@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations, type OperationType, type StartInput } from '../../domain/operations.ts';
-import type { ZoneState } from '../../domain/zone/state/manifest.ts';
+import type { ZoneState } from '../../domain/zone/state/zone-manifest.ts';
 import type { Fault, Script } from './cloud.ts';
 import { assertKnownQuestion, questionName } from './questions.ts';
 import type { Run } from './run.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
-import { withoutManifestEntries } from '../../domain/zone/state/manifest.ts';
+import { withoutManifestEntries } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { Rotation } from '../../domain/pki/rotation.ts';
 import { ROTATION_TARGETS } from '../../domain/pki/rotation-names.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { etcdUsage } from '../domain/etcd-usage-fixture.ts';
 import { fails, inSequence } from './cloud.ts';

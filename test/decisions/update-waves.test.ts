@@ -5,7 +5,7 @@ import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import { workerNodeNames } from '../../domain/zone/layout/pools.ts';
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
-import { withManifestEntry, withoutManifestEntries } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry, withoutManifestEntries } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';

@@ -8,7 +8,7 @@ import { resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/reso
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
 
 export type Ref = Readonly<Record<string, unknown>> & { readonly id: string };

@@ -17,7 +17,7 @@ import {
   withZoneState,
   type ZoneManifest,
   assertZoneIsNew,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { withUpgradedKubernetes } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZonePlan } from '../../domain/plans/zone/create.ts';
 import type { Responses } from './response-types.ts';

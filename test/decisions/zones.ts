@@ -1,5 +1,5 @@
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
-import { newManifest, withManifestEntry, withZoneState } from '../../domain/zone/state/manifest.ts';
+import { newManifest, withManifestEntry, withZoneState } from '../../domain/zone/state/zone-manifest.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';

@@ -9,7 +9,7 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { BORDER_REQUIREMENTS, assertBordersCanRunOperation } from '../../domain/zone/state/border-needs.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   findZonewrightVersionsOfMachines,
   type MachineVersionSources,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { dependenciesOf, dependencyLayers, type PlannedStep } from '../../domain/plan.ts';
 import { joinSteps } from '../../domain/plans/node/join.ts';
-import type { ManifestEntry, ZoneOverview } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry, ZoneOverview } from '../../domain/zone/state/zone-manifest.ts';
 import { planMachineRemoval } from '../../domain/plans/node/remove.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';

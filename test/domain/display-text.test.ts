@@ -8,7 +8,7 @@ import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planLabels } from '../../domain/plans/node/label.ts';
 import { labelsForSchedulingGroups } from '../../domain/zone/spec/node-labels.ts';
-import { withManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { recordedService } from './recorded-service.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from '../decisions/zones.ts';

@@ -4,7 +4,7 @@ import { suite, test } from 'node:test';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planRestore, etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { etcdQuotaVariables } from '../../agents/configs/etcd-quota.ts';
-import { previewEtcdMaintenance } from '../../planning/operations/maintain-etcd.ts';
+import { previewEtcdMaintenance } from '../../planning/requests/maintain-etcd.ts';
 import {
   etcdWarnings,
   GIBIBYTE,

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { machineMatchesSpec } from '../../domain/zone/layout/pools.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
 

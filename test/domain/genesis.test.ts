@@ -11,7 +11,7 @@ import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { lostOnlyDirector, observeControlPlane } from '../../domain/zone/state/control-plane.ts';
-import { withManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { evaluatePolicies, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
 import { activeZone } from '../decisions/zones.ts';

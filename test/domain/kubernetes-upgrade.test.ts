@@ -13,7 +13,7 @@ import {
   withKubernetesVersion,
   withUpgradedKubernetes,
 } from '../../domain/zone/state/kubernetes-versions.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { Tags } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';

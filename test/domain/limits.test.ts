@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { parseStartOptions } from '../../clients/operations/start-options.ts';
+import { parseStartOptions } from '../../clients/runs/start-options.ts';
 import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 import { inputLimitIssue, USER_INPUT_LIMITS, LIMIT_MESSAGES } from '../../domain/input/limits.ts';

@@ -4,7 +4,7 @@ import { recoverySetSchema, type RecoverySet } from '../../domain/backups/recove
 import type { RecoveryStore } from '../../domain/recovery/source.ts';
 import { servicesRecordKey, type ServicesRecord } from '../../domain/services/state/record.ts';
 import { secretKey, type StoredSecret } from '../../domain/services/state/secret-versions.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { backup as provenBackup } from './backup-fixture.ts';
 
 export type Documents = Readonly<Record<string, object>>;

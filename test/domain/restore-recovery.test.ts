@@ -14,7 +14,7 @@ import {
   observeControlPlane,
   withNamedOutages,
 } from '../../domain/zone/state/control-plane.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from './backup-fixture.ts';

@@ -22,7 +22,7 @@ import {
 } from '../../domain/plans/zone/encrypt-secrets.ts';
 import { planJoin } from '../../domain/plans/node/join.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { assertImagesNotOutdated } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';

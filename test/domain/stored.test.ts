@@ -6,7 +6,7 @@ import { proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backu
 import { checkRestoredSnapshot, proofVerdict } from '../../domain/etcd/proof.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
 import { parseStoredDocument, declareStoredFormat } from '../../domain/store/formats.ts';
-import { newManifest, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { newManifest, zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { backup } from './backup-fixture.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 

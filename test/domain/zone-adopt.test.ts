@@ -5,7 +5,7 @@ import {
   withManifestEntry,
   withoutManifestEntries,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';

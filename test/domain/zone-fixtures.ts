@@ -6,7 +6,7 @@ import {
   withManifestEntry,
   withZoneState,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { planZone, type ZonePlan } from '../../domain/plans/zone/create.ts';
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';

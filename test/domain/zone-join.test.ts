@@ -9,7 +9,7 @@ import {
   selectManifestEntries,
   withManifestEntry,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
 import { planMachineRemoval } from '../../domain/plans/node/remove.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { planLabels, labelChangesSchema } from '../../domain/plans/node/label.ts';
-import { withManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { labelsForSchedulingGroups } from '../../domain/zone/spec/node-labels.ts';
 import { activeZone } from '../decisions/zones.ts';

@@ -24,7 +24,7 @@ import {
   ZONE_STATES,
   type ManifestEntry,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { planOf, randomNumbers, someSpec, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { activeZone } from '../decisions/zones.ts';
 

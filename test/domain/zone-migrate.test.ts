@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planMigration, type MigrateRequest } from '../../domain/plans/zone/migrate.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';

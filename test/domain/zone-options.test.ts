@@ -11,7 +11,7 @@ import {
   withManifestEntry,
   withoutManifestEntries,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { labelAndTagLines, ingressRuleLines } from '../../domain/plans/zone/print-plan.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planLabels } from '../../domain/plans/node/label.ts';
-import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planMachineReplacement, type ReplaceRequest } from '../../domain/plans/node/replace.ts';
 import { planWorkerNodeChanges } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

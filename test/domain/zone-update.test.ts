@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planLabels } from '../../domain/plans/node/label.ts';
-import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { schedulingGroupsInLabels } from '../../domain/zone/spec/node-labels.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';

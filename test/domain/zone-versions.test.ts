@@ -1,7 +1,7 @@
 /** Which versions of Kubernetes a zone can have. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

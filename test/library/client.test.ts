@@ -22,7 +22,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { serializeServicesSpec, servicesSchema } from '../../domain/services/spec/spec.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';

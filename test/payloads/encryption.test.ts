@@ -14,7 +14,7 @@ import { after, before, suite, test } from 'node:test';
 import { promisify } from 'node:util';
 import { createTemporalActivities } from '../../activities/index.ts';
 import { serveCodec } from '../../clients/codec-server.ts';
-import { explainOperation } from '../../clients/operations/explain.ts';
+import { explainOperation } from '../../clients/runs/explain.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { queryClusterResources } from '../../planning/zones/inspect.ts';
 import { loadContext } from '../../connections/contexts.ts';

@@ -22,7 +22,7 @@ import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import type { PayloadEncryptionSettings } from '../../domain/payload-encryption.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { zoneQueue } from '../../domain/queues.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import type { AnyActivities } from '../../workers/host.ts';

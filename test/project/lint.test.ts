@@ -68,7 +68,7 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['clients/cli/bad.ts', '../../workflows/index.ts', /types of workflows only/],
   ['clients/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
   ['clients/slack/bad.ts', '../cli/node-join.ts', /must not import cli\/ or slack/],
-  ['clients/operations/bad.ts', '../slack/text.ts', /must not import cli\/ or slack/],
+  ['clients/runs/bad.ts', '../slack/text.ts', /must not import cli\/ or slack/],
   ['clients/cli/bad.ts', '../slack/text.ts', /may only start the Slack bot/],
   ['connections/bad.ts', '../clients/cli/program.ts', /domain\/ only/],
   ['connections/bad.ts', '../sandbox/state.ts', /domain\/ only/],

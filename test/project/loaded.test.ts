@@ -53,7 +53,7 @@ test('a command that does not call EC2 does not load the EC2 client', (t) => {
 });
 
 test('planning a zone update does not load the Temporal client', () => {
-  const files = filesLoadedBy('planning/operations/update-zone.ts', {});
+  const files = filesLoadedBy('planning/requests/update-zone.ts', {});
   assert.ok(files.includes('planning/updates/update-plan.ts'), files.join());
   assert.ok(!files.some((path) => path.includes('/@temporalio/client/')));
 });

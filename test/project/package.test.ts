@@ -98,7 +98,7 @@ test('every import is a file of the package or a declared dependency, and every 
     // The example pipeline imports the package itself.
     .filter((path) => !isBuiltin(path) && path !== project.name)
     // The dispatcher computes the paths of its modules.
-    .filter((path) => !path.startsWith('./operations/*'))
+    .filter((path) => !path.startsWith('./requests/*'))
     .map((path) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'));
   // These are loaded with `createRequire`, which esbuild does not follow.
   const required = [

@@ -41,7 +41,7 @@ export const greetZone = (raw: unknown): Promise<{ readonly message: string }> =
     text: "export { greetZone as GreetZone } from './zone/greet-zone.ts';\n",
   },
   {
-    path: 'planning/operations/greet-zone.ts',
+    path: 'planning/requests/greet-zone.ts',
     text: `import type { ParsedShortInput } from '../../domain/operations.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
@@ -135,7 +135,7 @@ export const TOY_OPTION: readonly Edit[] = [
     text: '  mood: z.string().optional(),\n',
   },
   {
-    path: 'clients/operations/start-options.ts',
+    path: 'clients/runs/start-options.ts',
     after: 'export const START_OPTIONS: readonly StartOption[] = [\n',
     text: "  { name: 'mood', value: '<text>', about: 'how you feel about it', input: (mood) => ({ mood }) },\n",
   },

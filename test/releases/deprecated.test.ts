@@ -10,7 +10,7 @@ import { listCompletions } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { flattenCommands } from '../../clients/cli/run.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
-import { parseStartOptions } from '../../clients/operations/start-options.ts';
+import { parseStartOptions } from '../../clients/runs/start-options.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import * as fields from '../../planning/compat/json-fields.ts';

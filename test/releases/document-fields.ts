@@ -144,7 +144,7 @@ function typeOfProperty(checker: TS.TypeChecker, type: TS.Type, name: string): T
 export function documentLines(checkout: string): string[] {
   const program = programOf(checkout, [
     'clients/cli/*.ts',
-    'planning/operations/*.ts',
+    'planning/requests/*.ts',
     'clients/hosts/*.ts',
     'workflows/index.ts',
   ]);

@@ -9,7 +9,7 @@ import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { hashOf } from './hashed-plans.ts';

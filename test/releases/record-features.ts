@@ -34,7 +34,7 @@ import { machineCertificates } from '../../domain/resources/machine-certificates
 import { cronCadence, scheduleKey, storedScheduleSchema } from '../../domain/schedules.ts';
 import { clientSecrets } from '../../domain/services/spec/oauth2.ts';
 import { requestIdForServiceSecrets } from '../../domain/services/spec/secrets.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateAuthorityStepId } from '../../domain/zone/steps/access-steps.ts';
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import { TestProvider } from '../activities/openid-provider.ts';

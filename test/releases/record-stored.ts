@@ -57,7 +57,7 @@ import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/layout.ts';
-import { resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
+import { resourceRefsByStep } from '../../domain/zone/state/zone-manifest.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import {

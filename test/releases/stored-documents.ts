@@ -7,7 +7,7 @@ import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
 import { storedProofKeySchema } from '../../activities/pki/proof-key.ts';
 import { proofPublicKeySchema } from '../../domain/approvals/proof-store.ts';
 import { outboxSchema } from '../../clients/notify/outbox.ts';
-import { operationRecordSchema } from '../../clients/operations/records.ts';
+import { operationRecordSchema } from '../../clients/runs/records.ts';
 import { bakeResultSchema } from '../../domain/image/bake.ts';
 import * as discovery from '../../domain/discovery/values.ts';
 import { environmentRecordSchema } from '../../domain/environment.ts';
@@ -31,7 +31,7 @@ import { storedScheduleSchema } from '../../domain/schedules.ts';
 import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { revisionsSchema } from '../../domain/services/state/revisions.ts';
 import { storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
-import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { storedZoneWatchInputSchema } from '../../domain/zone/automation/watch.ts';
 import { attachedClusterSchema, attachmentSchema } from '../../domain/attached-cluster.ts';
 

@@ -34,7 +34,7 @@ import { parseStoredDocument } from '../../domain/store/formats.ts';
 import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';
-import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');

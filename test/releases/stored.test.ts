@@ -39,7 +39,7 @@ import {
   resourceRefsByStep,
   zoneManifestSchema,
   type ZoneManifest,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';

@@ -7,7 +7,7 @@ import type { RequestDependencies } from '../../planning/sources.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';

@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { prepareCreateZoneFromSpec } from '../../planning/operations/create-zone.ts';
+import { prepareCreateZoneFromSpec } from '../../planning/requests/create-zone.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { readAuditLog } from '../../clients/zones/audit-log.ts';
@@ -16,7 +16,7 @@ import { auditLogPrefix, auditObjectSuffix, auditObjectTime } from '../../domain
 import type { UpdatePlan } from '../../domain/plans/zone/update.ts';
 import { withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';

@@ -11,7 +11,7 @@ import type { RequestDependencies } from '../../planning/sources.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import { withKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dataStoredOnNode, isLocalVolume } from '../../activities/cloud/kubernetes/persistent-volumes.ts';
 import { describeZoneDestructionImpact } from '../../planning/zones/destruction-impact.ts';
-import { machineDestructionLines } from '../../planning/operations/node-remove.ts';
+import { machineDestructionLines } from '../../planning/requests/node-remove.ts';
 import { summarizeClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { activeZone } from '../decisions/zones.ts';
 

@@ -10,7 +10,7 @@ import type { RequestDependencies } from '../../planning/sources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';

@@ -19,7 +19,7 @@ import { DAY, HOUR } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { planners } from '../../domain/plans/planners.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { BACKUP, backupDocuments, secretDocument, type Documents } from '../domain/recovery-fixture.ts';

@@ -7,7 +7,7 @@ import { BAKE_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import { planNodeReplace } from '../../domain/plans/node/regain-quorum.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';

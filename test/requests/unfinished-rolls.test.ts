@@ -9,7 +9,7 @@ import { planners } from '../../domain/plans/planners.ts';
 import { committedServiceSpecs } from '../../domain/services/state/zone-state.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import { readZoneState } from '../../planning/zones/zone-state.ts';
 import { startCloud } from '../activities/emulator.ts';

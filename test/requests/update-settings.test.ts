@@ -22,7 +22,7 @@ import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { manifestWithRequest, withSettingsFinished } from '../../domain/plans/zone/update-settings.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

@@ -18,7 +18,7 @@ import { temporalUiLink } from '../../connections/contexts.ts';
 import { withWarningsSentTo } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';

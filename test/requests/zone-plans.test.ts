@@ -11,7 +11,7 @@ import type { RequestDependencies } from '../../planning/sources.ts';
 import { RELEASE_TAG } from '../../domain/plans/image/bake.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';

@@ -9,7 +9,7 @@ import { after, before, test } from 'node:test';
 import { CreateVpcCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import { PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
-import { findOperationRecord } from '../../clients/operations/records.ts';
+import { findOperationRecord } from '../../clients/runs/records.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { sessionArn, signIn } from '../activities/aws-sessions.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

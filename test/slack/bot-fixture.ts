@@ -2,7 +2,7 @@
 import { Argument } from 'commander';
 import { CliCommand } from '../../clients/cli/shared/command.ts';
 import { withStartOptions } from '../../clients/cli/shared/operation-options.ts';
-import type { OperationCommand } from '../../clients/operations/operation-commands.ts';
+import type { OperationCommand } from '../../clients/runs/operation-commands.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import { SlackBot } from '../../clients/slack/bot.ts';
 import { policySchema } from '../../clients/slack/policy.ts';

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { parse, stringify } from 'yaml';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { ToyOperations } from '../cli/toy-operations.ts';

@@ -1,7 +1,7 @@
 /** Starts from Slack under an approval policy, with the bot's real commands and the product's workers. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { explainOperation } from '../../clients/operations/explain.ts';
+import { explainOperation } from '../../clients/runs/explain.ts';
 import { ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
 import { SlackEnvironment } from './environment.ts';
 import { RealBot, sectionsText } from './real-bot.ts';

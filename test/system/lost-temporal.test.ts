@@ -9,7 +9,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
 import type { AdoptionPlan } from '../../domain/plans/zone/adopt.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { sharedSandbox } from '../zone/shared-zone.ts';
 import { good, json, keysBelow, run, until } from './cli.ts';

@@ -9,7 +9,7 @@ import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts
 import { listOperations } from '../../planning/runs/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { zonewright } from '../cli/cli.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startPrometheus } from './prometheus.ts';

@@ -13,7 +13,7 @@ import { instanceQueries, machineQueries } from '../../activities/machine/machin
 import { spotQueries } from '../../activities/machine/spot-queries.ts';
 import { operations } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { SimulatedInstanceMetadataSource } from '../../sandbox/aws/ec2/metadata-source.ts';
 import { buildMetadataTree, resolveMetadataPath } from '../../sandbox/machines/metadata/tree.ts';
 import {

@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { after, before, suite, test } from 'node:test';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { discoveryAccess, ETCDCTL } from '../operations/harness/discovery-keys.ts';
 import { inside, powerCut } from '../system/machines.ts';
 import { good, json, sandbox, until } from '../system/cli.ts';

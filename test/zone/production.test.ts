@@ -15,7 +15,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { ZoneHealth } from '../../clients/overview/health.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { assertRequests } from '../request-loss.ts';
 import { inside, kubectl, machinesOf, powerCut, type Machine } from '../system/machines.ts';

@@ -22,7 +22,7 @@ import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { defragmentEtcd, type DefragmentedMember } from '../manifest/defragment.ts';
+import { defragmentEtcd, type DefragmentedMember } from './defragment.ts';
 
 export interface MaintainEtcdResult {
   readonly zone: string;

@@ -8,7 +8,7 @@ import {
 } from '../../domain/etcd/backup.ts';
 import { failedChecksText } from '../../domain/etcd/proof.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { deliverBackupKey } from './backup-key.ts';
 

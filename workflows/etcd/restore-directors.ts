@@ -15,11 +15,11 @@ import {
   manifestKey,
   type ManifestEntry,
   type ManifestEntrySelector,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import { etcdMembersOf } from '../../domain/zone/steps/director-steps.ts';
 import { etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
-import type { ManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFilesFromStore, undoEntryForManifestResource } from '../manifest/resources.ts';
+import type { ManifestEditor } from '../shared/zone-manifest.ts';
+import { deleteMachineFilesFromStore, undoEntryForManifestResource } from '../shared/resources.ts';
 import { isMachineRunning } from '../node/machine.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';

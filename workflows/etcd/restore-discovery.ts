@@ -1,12 +1,12 @@
 import { patched } from '@temporalio/workflow';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { discoveryMemberStepId } from '../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { readManifestEntries } from '../manifest/resources.ts';
-import { readRecordedServices } from '../manifest/services.ts';
-import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
+import { readManifestEntries } from '../shared/resources.ts';
+import { readRecordedServices } from '../shared/services.ts';
+import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
 
 export interface ServiceDiscoveryRestorer {
   /** Grants all agents except routers access to discovery, and writes the service definitions. */

@@ -4,8 +4,8 @@ import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { readRecordedServices } from '../manifest/services.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import { readRecordedServices } from '../shared/services.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 

@@ -18,13 +18,13 @@ import {
 import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { StepRecorder } from '../runtime/steps.ts';
-import { applyMissedChangesToEtcd } from '../manifest/catch-up.ts';
-import { updateResource } from '../manifest/manifest.ts';
-import { readManifestEntries } from '../manifest/resources.ts';
+import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
+import { updateResource } from '../shared/zone-manifest.ts';
+import { readManifestEntries } from '../shared/resources.ts';
 
 export interface BorderIdentity {
   readonly bucket: string;

@@ -1,11 +1,11 @@
 import type { Kind } from '../../domain/resources/index.ts';
 import { kubernetesNodeStepId } from '../../domain/zone/steps/machine-steps.ts';
-import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runUndos } from '../runtime/undo.ts';
-import { undoEntryForManifestResource } from '../manifest/resources.ts';
+import { undoEntryForManifestResource } from '../shared/resources.ts';
 
 const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, 'elastic-ip': 0 };
 

@@ -10,7 +10,7 @@ import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
-import { createManifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 export interface LabelNodeResult {

@@ -17,7 +17,7 @@ import { checkDirectorHealth, checkEtcdAcceptsMember, whyDirectorIsNeeded } from
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { joinMachinesWithHealthCheck, checkWorkerNodeHealth, waitForApiServer } from '../manifest/joins.ts';
+import { joinMachinesWithHealthCheck, checkWorkerNodeHealth, waitForApiServer } from '../shared/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;

@@ -7,7 +7,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { Kind, RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import {
   drainSteps,
   IRREVERSIBLE_REMOVAL_REASON,
@@ -19,8 +19,8 @@ import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { createManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFilesFromStore } from '../manifest/resources.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
+import { deleteMachineFilesFromStore } from '../shared/resources.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { removeEtcdMembers, checkQuorumAfterRemoval } from './director.ts';
 import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } from './drain.ts';

@@ -1,12 +1,12 @@
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { createManifestEditor, type ManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFilesFromStore } from '../manifest/resources.ts';
+import { createManifestEditor, type ManifestEditor } from '../shared/zone-manifest.ts';
+import { deleteMachineFilesFromStore } from '../shared/resources.ts';
 import {
   deferBorderRegistration,
   deregisterReplacedBorders,

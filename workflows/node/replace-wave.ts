@@ -7,10 +7,10 @@
  * 4. Commit point: delete the old machines.
  */
 import type { StepOutputs } from '../../domain/plan.ts';
-import type { ResourceRef } from '../../domain/zone/state/manifest.ts';
-import { checkWorkerNodeHealth, waitForApiServer } from '../manifest/joins.ts';
-import { createManifestEditor } from '../manifest/manifest.ts';
-import { deleteMachineFilesFromStore, readManifestEntries } from '../manifest/resources.ts';
+import type { ResourceRef } from '../../domain/zone/state/zone-manifest.ts';
+import { checkWorkerNodeHealth, waitForApiServer } from '../shared/joins.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
+import { deleteMachineFilesFromStore, readManifestEntries } from '../shared/resources.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { readPlanItem } from '../runtime/plan.ts';

@@ -16,7 +16,7 @@ import { registerChildUndo, runChildOperation } from '../runtime/child-operation
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { applyBackupsChange } from '../manifest/backup-settings.ts';
+import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
 
 export const recoverZone = (raw: unknown): Promise<RecoveryReport> =>

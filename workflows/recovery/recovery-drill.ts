@@ -31,7 +31,7 @@ import { storePlanAndReturnSummary } from '../runtime/plan.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
-import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../manifest/instance-history.ts';
+import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/instance-history.ts';
 
 type Input = InputOf<'RecoveryDrill'>;
 

@@ -19,7 +19,7 @@ import {
 } from './instances.ts';
 import type { RollResult } from './roll.ts';
 import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
-import { STRICT_SOAK } from '../manifest/instance-history.ts';
+import { STRICT_SOAK } from '../shared/instance-history.ts';
 import { soakSecondsOf } from '../../domain/plans/service/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import {
@@ -32,7 +32,7 @@ import {
   applyServiceObjects,
   involvesManifests,
   settleServiceObjects,
-} from './compat/stateful-set-manifests.ts';
+} from '../compat/stateful-set-manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 
 /** Patch id. Older runs stop the highest numbers whatever the health of the others. */

@@ -24,14 +24,14 @@ import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
-import { readServicesInBatches, readRecordedServices } from '../manifest/services.ts';
+import { readServicesInBatches, readRecordedServices } from '../shared/services.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilServiceInstancesStopped } from './instances.ts';
 import { rollService, type RollResult } from './roll.ts';
 import { syncRecordWithRunningServices, assertNoAutoscalers } from './rolling-service-update.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
-import { deliverAndValidateManifests } from './compat/stateful-set-manifests.ts';
+import { deliverAndValidateManifests } from '../compat/stateful-set-manifests.ts';
 import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 

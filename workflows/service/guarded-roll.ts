@@ -26,7 +26,7 @@ import { soakOnBorder } from './soak.ts';
 import { addInstancesStep, deregistrationSteps, stepsForNewServiceGeneration } from './steps.ts';
 import { RollTraffic } from './traffic.ts';
 import { serviceWaitOptions, waitUntilInstancesDrained, waitUntilInstancesRegistered } from './waits.ts';
-import { involvesManifests, kubernetesServiceSteps } from './compat/stateful-set-manifests.ts';
+import { involvesManifests, kubernetesServiceSteps } from '../compat/stateful-set-manifests.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 
 /** Most steps end sooner than this, and then need no watch of their own. */

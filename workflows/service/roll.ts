@@ -13,13 +13,13 @@ import { registeredCount } from './instances.ts';
 import type { ServicesRecorder } from './record.ts';
 import { serviceWaitOptions, stepDeadlineMs } from './waits.ts';
 import { GuardedRoll } from './guarded-roll.ts';
-import { rollWithoutSplit } from './roll-without-split.ts';
+import { rollWithoutSplit } from '../compat/roll-without-split.ts';
 import { splitsTraffic } from './soak.ts';
 import {
   applyServiceObjects,
   involvesManifests,
   settleServiceObjects,
-} from './compat/stateful-set-manifests.ts';
+} from '../compat/stateful-set-manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { deleteReplacedDeployment } from './application/replaced-deployment.ts';
 

@@ -34,7 +34,7 @@ import { inParallel } from '../runtime/parallel.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
-import { deliverAndValidateManifests, involvesManifests } from './compat/stateful-set-manifests.ts';
+import { deliverAndValidateManifests, involvesManifests } from '../compat/stateful-set-manifests.ts';
 import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';

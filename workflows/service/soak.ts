@@ -8,7 +8,7 @@ import { formatServiceInstanceRange } from '../../domain/services/state/instance
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
-import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../manifest/instance-history.ts';
+import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/instance-history.ts';
 
 /** Whether the zone's border can split traffic and watch a release. */
 export const splitsTraffic = ({ known = [] }: ServiceDescription): boolean =>

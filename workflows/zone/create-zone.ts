@@ -15,7 +15,7 @@ import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { dependenciesOf, requireOutput, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
-import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ResourceRef } from '../../domain/zone/state/zone-manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import type {
   DnsDelegationCheck,
@@ -34,10 +34,10 @@ import { storePlanAndReturnSummary, readPlanItem, makePlan } from '../runtime/pl
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
-import { createManifestWriter } from '../manifest/manifest.ts';
-import { applyResources } from '../manifest/apply-resources.ts';
-import { applyBackupsChange } from '../manifest/backup-settings.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../shared/joins.ts';
+import { createManifestWriter } from '../shared/zone-manifest.ts';
+import { applyResources } from './apply-resources.ts';
+import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 
 export interface CreateZoneResult {

@@ -13,7 +13,7 @@ import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { updateResource, createManifestEditor } from '../manifest/manifest.ts';
+import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts';
 import { registerBorder } from '../node/border.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';

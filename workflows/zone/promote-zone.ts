@@ -23,7 +23,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { createManifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { whyUnhealthy } from './inspect.ts';
 
 export interface PromoteZoneResult {

@@ -31,17 +31,17 @@ import {
   isHistoryLong,
   collapseFinishedSteps,
 } from '../runtime/continue-as-new.ts';
-import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../manifest/joins.ts';
-import { updateResource, createManifestEditor } from '../manifest/manifest.ts';
-import { finishSettingsUpdate, startSettingsUpdate } from '../manifest/update-settings.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../shared/joins.ts';
+import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts';
+import { finishSettingsUpdate, startSettingsUpdate } from './update-settings.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
-import { finishEncryptingSecrets, startEncryptingSecrets } from '../manifest/encrypt-secrets.ts';
-import { setWayBackAfterUpgrade, upgradeFirstDirector } from '../manifest/upgrade-kubernetes.ts';
-import { applyBackupsChange } from '../manifest/backup-settings.ts';
-import { updateOutsideAccess } from '../manifest/outside-access.ts';
+import { finishEncryptingSecrets, startEncryptingSecrets } from '../shared/encrypt-secrets.ts';
+import { setWayBackAfterUpgrade, upgradeFirstDirector } from './upgrade-kubernetes.ts';
+import { applyBackupsChange } from '../shared/backup-settings.ts';
+import { updateOutsideAccess } from './outside-access.ts';
 import type { WorkloadBaseline } from '../../activities/node/workload-queries.ts';
 import {
   readWorkloadBaseline,
@@ -51,8 +51,8 @@ import {
 } from '../node/protect-workloads.ts';
 import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
 import { closedUntil } from '../runtime/maintenance-window.ts';
-import { checkEarlierWave, recordUncheckedWave } from '../manifest/unchecked-wave.ts';
-import { beginInWindow, resumeInWindow } from '../manifest/update-window.ts';
+import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
+import { beginInWindow, resumeInWindow } from './update-window.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 
 export interface UpdateZoneResult {

@@ -29,8 +29,8 @@ import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { checkCluster, checkObjectReadiness, whyUnhealthy } from './inspect.ts';
-import { InstanceHistory, STRICT_SOAK } from '../manifest/instance-history.ts';
-import { readServicesInBatches } from '../manifest/services.ts';
+import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
+import { readServicesInBatches } from '../shared/services.ts';
 import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
 
 export interface UpgradeZoneResult {

@@ -1,7 +1,7 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { parseStoredJsonText } from '../../../domain/store/formats.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject, type S3ObjectLocation } from './objects.ts';
 
 export interface StoredManifest {

@@ -3,7 +3,7 @@ import {
   assertBordersCanRunOperation,
   type OperationOnMachine,
 } from '../../../domain/zone/state/border-needs.ts';
-import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import {
   findZonewrightVersionsOfMachines,
   assertImagesNotOutdated,

@@ -148,7 +148,7 @@ async function list(
   const { findZoneOfBackups, listZoneBackups, readZoneBackupRetention } =
     await import('../../../planning/etcd/backups.ts');
   const { previewRetentionAfterNextBackup } =
-    await import('../../../planning/operations/etcd-backup-restore.ts');
+    await import('../../../planning/requests/etcd-backup-restore.ts');
   const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
   const context = await contextOfStoreOptions(options);
   const zone = await findZoneOfBackups(name, context);
@@ -221,7 +221,7 @@ const skippedChecks = ({ backup, state, proofs }: Backup): string[] =>
 
 async function pin(output: Output, name: string, selector: string, { reason }: { reason: string }) {
   const { pinBackup } = await import('../../etcd/pins.ts');
-  const { currentUserIdentity } = await import('../../operations/actor.ts');
+  const { currentUserIdentity } = await import('../../runs/actor.ts');
   const who = { actor: currentUserIdentity(), reason: redactUrls(reason), at: new Date().toISOString() };
   const { zone, backup } = await pinBackup(name, selector, who);
   output.result(

@@ -30,7 +30,7 @@ async function importCopy(
 ): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { importBackup } = await import('../../etcd/import.ts');
-  const { currentUserIdentity } = await import('../../operations/actor.ts');
+  const { currentUserIdentity } = await import('../../runs/actor.ts');
   const imported = await importBackup(loadContext(), name, selector, {
     zoneState,
     actor: currentUserIdentity(),

@@ -105,7 +105,7 @@ async function findImagesWithUsers(
   const { withAws } = await import('../../../connections/aws.ts');
   const { findImage, listImages, findResourcesUsingImage } =
     await import('../../../planning/images/catalog.ts');
-  const { listZoneManifests } = await import('../../../planning/zones/manifests.ts');
+  const { listZoneManifests } = await import('../../../planning/zones/zone-manifests.ts');
   const context = loadContext();
   return withAws(context, async (aws) => {
     const images =

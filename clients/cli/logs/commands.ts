@@ -4,7 +4,7 @@ import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { grepExpression, tailLength, type LogLine, type LogFilter } from '../../../domain/logs/logs.ts';
 import { printable, printableMessage } from '../../../domain/text/printable.ts';
-import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import type { InstanceLogOptions } from '../../access/instance-logs.ts';
 import type { LogSource } from '../../access/stored-logs.ts';
 import type { MachineLogOptions } from '../../access/machine-logs.ts';

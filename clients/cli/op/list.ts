@@ -52,7 +52,7 @@ export function addOpListCommands(op: CliCommand): void {
       commandAction(async (output, filter: OperationFilter) => {
         await checkZoneName(output, filter.zone);
         await checkOperationType(filter.type);
-        const { exportOperations } = await import('../../operations/history.ts');
+        const { exportOperations } = await import('../../runs/history.ts');
         const all = { ...filter, all: true, limit: Infinity };
         await withTemporal((session) =>
           exportOperations(session, all, (one) => void process.stdout.write(`${printableJson(one)}\n`)),
@@ -126,7 +126,7 @@ async function list(
     output.progress(`Blocked operations in the Temporal UI: ${link}`);
   const isPast = all === true || outcome !== undefined || since !== undefined || until !== undefined;
   if (!isPast || state !== undefined) return known;
-  const { listArchivedOperations } = await import('../../operations/history.ts');
+  const { listArchivedOperations } = await import('../../runs/history.ts');
   const archived = await listArchivedOperations(session, filter, known).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
     output.progress(`Cannot read older operations from the zone store: ${error.message}`);

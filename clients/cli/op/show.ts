@@ -8,7 +8,7 @@ import { withTemporal, type TemporalSession } from '../../../connections/session
 import type { StepView } from '../../../domain/explain.ts';
 import { printableMessage } from '../../../domain/text/printable.ts';
 import type { OperationSummary } from '../../../planning/runs/operations.ts';
-import type { OperationRecord } from '../../operations/records.ts';
+import type { OperationRecord } from '../../runs/records.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
 import { drawStepTree, NO_COLORS } from '../../terminal/progress-tree.ts';
 import { withFollowOptions } from '../shared/operation-options.ts';
@@ -54,7 +54,7 @@ async function show(
   options: ShowOptions,
 ): Promise<ExitCode> {
   const { describeOperation } = await import('../../../planning/runs/operations.ts');
-  const { withStoredOperationFallback } = await import('../../operations/history.ts');
+  const { withStoredOperationFallback } = await import('../../runs/history.ts');
   const { client } = session;
   const operation = await withStoredOperationFallback(session, name, describeOperation(client, name));
   if ('workflowId' in operation) return showRecord(output, operation);
@@ -79,7 +79,7 @@ async function showKnown(
 }
 
 async function showOpen({ client }: TemporalSession, output: Output, operation: OperationSummary) {
-  const { pollOperation } = await import('../../operations/explain.ts');
+  const { pollOperation } = await import('../../runs/explain.ts');
   const { formatStartedBy } = await import('../../terminal/explanation.ts');
   const { formatUnpolledQueueWarning, formatOperationWaitLines } = await import('../../terminal/screen.ts');
   const { id, runId } = operation;
@@ -104,8 +104,8 @@ async function showOpen({ client }: TemporalSession, output: Output, operation: 
 }
 
 async function showEnded(session: TemporalSession, output: Output, operation: OperationSummary) {
-  const { explainOperation, queryFinalProgress } = await import('../../operations/explain.ts');
-  const { tryReadOperationRecord } = await import('../../operations/history.ts');
+  const { explainOperation, queryFinalProgress } = await import('../../runs/explain.ts');
+  const { tryReadOperationRecord } = await import('../../runs/history.ts');
   const { answeredQuestionLines, formatOperationResult, formatStartedBy } =
     await import('../../terminal/explanation.ts');
   const { id, runId } = operation;
@@ -158,7 +158,7 @@ const NO_WORKER = 'read from the zone store: no Temporal worker is responding';
 
 async function showRecord(output: Output, record: OperationRecord): Promise<ExitCode> {
   const { operationStatusFromRecord, operationSummaryFromRecord } =
-    await import('../../operations/records.ts');
+    await import('../../runs/records.ts');
   const { answeredQuestionLines, formatStartedBy } = await import('../../terminal/explanation.ts');
   const operation = operationSummaryFromRecord(record);
   const explanation = operationStatusFromRecord(record);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { formatDuration } from '../../../domain/durations.ts';
-import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import {
   startHttpLoadGenerator,
   type LoadGenerator,

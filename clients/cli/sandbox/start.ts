@@ -8,7 +8,7 @@ import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
-import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import type { ToolProgress } from '../../../toolchain/index.ts';
 import type { LoadedZoneSpec } from '../../../planning/zones/read-spec.ts';
 import { quoteShellWord } from '../shell/invocation.ts';
@@ -340,7 +340,7 @@ async function prepareRecipe(
 async function activeZone({ spec }: LoadedZoneSpec): Promise<ZoneManifest | undefined> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { readZoneManifest } = await import('../../../planning/zones/manifests.ts');
+  const { readZoneManifest } = await import('../../../planning/zones/zone-manifests.ts');
   const { zoneName } = await import('../../../domain/zone/spec/zone-names.ts');
   const context = loadContext();
   const manifest = await withAws(context, (aws) =>

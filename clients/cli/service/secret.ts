@@ -39,7 +39,7 @@ async function set(output: Output, name: string, { file }: { readonly file?: str
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readSecretValue } = await import('../../secrets/read-value.ts');
   const { setSecret } = await import('../../../planning/secrets/store.ts');
-  const { currentUserIdentity } = await import('../../operations/actor.ts');
+  const { currentUserIdentity } = await import('../../runs/actor.ts');
   const context = loadContext();
   const { version, setAt, setBy } = await setSecret(
     context,

@@ -1,6 +1,6 @@
 /** Shared setup for the commands that start or plan an operation. Every such command is also a Slack command. */
 import type { OperationType } from '../../../domain/operations.ts';
-import type { OperationCommand } from '../../operations/operation-commands.ts';
+import type { OperationCommand } from '../../runs/operation-commands.ts';
 import type { CliCommand } from './command.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { withStartOptions, type StartOptions } from './operation-options.ts';

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from './command.ts';
 import { YEAR } from '../../../domain/durations.ts';
 import { parsePositiveDurationMs, parseDurationOrZeroMs } from '../../../planning/input/duration.ts';
-import { START_OPTIONS } from '../../operations/start-options.ts';
+import { START_OPTIONS } from '../../runs/start-options.ts';
 import type { CadenceOptions } from '../../schedules/cadence-options.ts';
 
 export interface StartOptions extends CadenceOptions {

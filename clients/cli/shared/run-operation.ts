@@ -1,7 +1,7 @@
 import { operations, type OperationType } from '../../../domain/operations.ts';
 import type { OperationRequest, OperationResult } from '../../../planning/request.ts';
 import type { RequestDependencies } from '../../../planning/sources.ts';
-import type { Requester } from '../../operations/start-options.ts';
+import type { Requester } from '../../runs/start-options.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import type { FollowOutcome } from '../../terminal/conclude.ts';
 import type { Output } from '../../terminal/output.ts';

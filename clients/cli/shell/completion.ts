@@ -190,7 +190,7 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   zone: async () => {
     const { withAws } = await import('../../../connections/aws.ts');
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { listZoneManifests } = await import('../../../planning/zones/manifests.ts');
+    const { listZoneManifests } = await import('../../../planning/zones/zone-manifests.ts');
     const { listAttachedClusters } = await import('../../../planning/etcd/attached-clusters.ts');
     const context = loadContext();
     // A warning would garble the shell's completion.
@@ -207,7 +207,7 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   },
   node: async ({ zone = '' }) => {
     const { findZone } = await import('../../../planning/zones/find-zone.ts');
-    const { machineNames } = await import('../../../domain/zone/state/manifest.ts');
+    const { machineNames } = await import('../../../domain/zone/state/zone-manifest.ts');
     return machineNames(await findZone(zone));
   },
   service: async ({ zone }) => {

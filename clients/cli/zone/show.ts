@@ -1,7 +1,7 @@
 /** `zonewright zone show` and `zone list`. Import this file lazily: it loads the AWS and Temporal clients. */
 import { withAws } from '../../../connections/aws.ts';
 import { loadContext } from '../../../connections/contexts.ts';
-import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import { formatTable } from '../../../planning/text/table.ts';
 import { readZoneOverview } from '../../overview/zone.ts';
 import type { Output } from '../../terminal/output.ts';
@@ -9,7 +9,7 @@ import { formatZoneOverview } from '../../terminal/zone.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
 import { readEnvironmentRecord } from '../../../planning/zones/environment.ts';
 import { findZone } from '../../../planning/zones/find-zone.ts';
-import { listZoneManifests } from '../../../planning/zones/manifests.ts';
+import { listZoneManifests } from '../../../planning/zones/zone-manifests.ts';
 import { listAttachedClusters } from '../../../planning/etcd/attached-clusters.ts';
 import type { AttachedCluster } from '../../../domain/attached-cluster.ts';
 import { isBackupOnlyContext } from '../../../domain/context.ts';

@@ -40,7 +40,7 @@ async function watch(output: Output, name: string, { after, most, end }: Options
   const { findActiveZone, findZone } = await import('../../../planning/zones/find-zone.ts');
   const { startZoneWatch, stopZoneWatch, autoReplaceRulesText } =
     await import('../../../planning/zones/watch.ts');
-  const { currentUserIdentity } = await import('../../operations/actor.ts');
+  const { currentUserIdentity } = await import('../../runs/actor.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   await withTemporal(async ({ client, context }) => {

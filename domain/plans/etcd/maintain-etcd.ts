@@ -1,5 +1,5 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { assertZoneActive, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { assertZoneActive, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { EtcdCluster } from '../../etcd/clusters.ts';
 
 export interface EtcdMaintenanceRequest {

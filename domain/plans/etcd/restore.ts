@@ -18,7 +18,7 @@ import {
   type ResourceRef,
   type ZoneOverview,
   type ZoneManifest,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import { targetsRotatedSince } from '../../pki/rotation.ts';
 import type { RotationTarget } from '../../pki/rotation-names.ts';
 import { machinesInRole, type ControlPlaneState } from '../../zone/state/control-plane.ts';

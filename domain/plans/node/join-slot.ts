@@ -3,7 +3,7 @@ import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { maxDirectors, maxMachinesOfRole } from '../../zone/layout/addresses.ts';
 import { availabilityZoneIndex, parseMachineName } from '../../zone/layout/machine-names.ts';
-import type { ZoneOverview } from '../../zone/state/manifest.ts';
+import type { ZoneOverview } from '../../zone/state/zone-manifest.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import {
   choosesAvailabilityZones,

@@ -25,7 +25,7 @@ import {
   type ResourceRef,
   type ZoneOverview,
   type ZoneManifest,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import { borderAddressSteps } from '../../zone/steps/network-steps.ts';
 import { withKubernetesNodeStep } from '../../zone/steps/node-step.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';

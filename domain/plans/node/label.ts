@@ -6,7 +6,7 @@ import type { PlanOf } from '../../resources/index.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import { labelKey, labelValue } from '../../zone/spec/fields.ts';
 import { nodeAdmissionStepId } from '../../zone/steps/machine-steps.ts';
-import { assertZoneActive, type ManifestEntry, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { assertZoneActive, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { GROUP_LABEL_PREFIX, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
 import { ownProperty } from '../../input/parse.ts';
 

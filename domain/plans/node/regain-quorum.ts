@@ -3,7 +3,7 @@ import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { availabilityZoneIndex } from '../../zone/layout/machine-names.ts';
 import type { ControlPlaneState, ObservedMachine } from '../../zone/state/control-plane.ts';
-import type { ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planMachineReplacement, type ReplacePlan, type ReplaceRequest } from './replace.ts';
 

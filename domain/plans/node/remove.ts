@@ -12,7 +12,7 @@ import {
   resourceRefsByStep,
   type ManifestEntry,
   type ZoneOverview,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 
 export interface RemoveRequest {
   /** The machine's name, e.g. `worker-2`. */

@@ -5,7 +5,7 @@ import type { Kind } from '../../resources/index.ts';
 import { buildFinalJoinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
 import { parseMachineName } from '../../zone/layout/machine-names.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
-import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
 
 /**

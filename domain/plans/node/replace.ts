@@ -16,7 +16,7 @@ import {
   type ManifestEntry,
   type ZoneManifest,
   type ZoneOverview,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import { nodeAdmissionStepId, instanceStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';

@@ -1,7 +1,7 @@
 /** Finds a zone's spot nodes in its manifest, and plans the joins of their replacements. */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { machineNames, type ManifestEntry, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { machineNames, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { instanceStep, nodeAdmissionStepId, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 import type { JoinPlan } from './join.ts';

@@ -9,7 +9,7 @@ import type { ZoneFacts } from '../../zone/layout/facts.ts';
 import { zoneAddressesFromSpec } from '../../zone/layout/layout.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../zone/spec/spec.ts';
 import { zoneName } from '../../zone/spec/zone-names.ts';
-import type { ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { Tags } from '../../zone/state/releases.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover.ts';

@@ -1,7 +1,7 @@
 /** Refuses an update of a zone that takes away a setting which its services need. */
 import { InvalidInput, type InputIssue } from '../../errors.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
-import type { ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { ServiceSpec } from '../../services/spec/service.ts';
 import { committedVersionOf } from '../../services/state/committed.ts';
 import type { ZoneState } from '../../services/state/zone-state.ts';

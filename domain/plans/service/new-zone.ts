@@ -2,7 +2,7 @@
 import type { ZoneFacts } from '../../zone/layout/facts.ts';
 import type { ZonePlan } from '../zone/create.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
-import { newManifest, type ManifestEntry, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { newManifest, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 import { planApply, type ApplyPlan } from './apply.ts';
 import { rollOptionsSchema } from './roll.ts';

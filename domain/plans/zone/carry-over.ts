@@ -9,7 +9,7 @@ import { backupScheduleId } from '../../schedule-client.ts';
 import type { StoredSchedule } from '../../schedules.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { zoneName } from '../../zone/spec/zone-names.ts';
-import type { ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { changedCadence, changedDrill, changedRules } from './backup-settings.ts';
 import type { StoredZoneWatchInput } from '../../zone/automation/watch.ts';
 

@@ -8,7 +8,7 @@ import type { PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { initialZoneLayout } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
-import { resourceRefsByStep, type ManifestEntry, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { resourceRefsByStep, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { certificateAuthorityStepId, certificateAuthoritySteps } from '../../zone/steps/access-steps.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 

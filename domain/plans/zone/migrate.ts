@@ -13,7 +13,7 @@ import {
   resourceRefsByStep,
   type ManifestEntry,
   type ZoneManifest,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import { inferVersionFromManifestEntry } from '../../zone/state/releases.ts';
 import { securityGroupSteps } from '../../zone/steps/security-groups.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';

@@ -11,7 +11,7 @@ import {
   type ManifestEntry,
   type ResourceRef,
   type ZoneManifest,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import { isOutsideStep, outsideSteps } from '../../zone/steps/outside-steps.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { poolSecurityGroupStepIds, poolSecurityGroupSteps } from '../../zone/steps/pool-security-groups.ts';

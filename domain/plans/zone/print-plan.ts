@@ -7,7 +7,7 @@ import { formatObjectCountsByKind } from '../../zone/kubernetes/initial-resource
 import { labelsText, inheritLabels } from '../node/label.ts';
 import { backupsChangeLines } from './backup-settings.ts';
 import { formatAutoReplaceSettings } from '../../zone/spec/machine-fields.ts';
-import { manifestKey } from '../../zone/state/manifest.ts';
+import { manifestKey } from '../../zone/state/zone-manifest.ts';
 import { delegationPlanLines, type DelegationStatus } from '../../zone/dns/delegation.ts';
 import type { MachinePlan } from '../../zone/layout/layout.ts';
 import type { ZoneCreationCheck, ZonePlan } from './create.ts';

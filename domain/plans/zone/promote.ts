@@ -2,7 +2,7 @@ import { normalizeDnsName } from '../../network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlannedStep } from '../../plan.ts';
-import { assertZoneActive, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { assertZoneActive, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { zoneEndpoints } from '../../zone/layout/endpoints.ts';
 import {
   toTrafficRecord,

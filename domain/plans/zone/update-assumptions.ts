@@ -1,7 +1,7 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { machineStepIdPrefix } from '../../zone/layout/machine-names.ts';
 import { workerNodeNames } from '../../zone/layout/pools.ts';
-import { machineNames, selectManifestEntries, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { machineNames, selectManifestEntries, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { UpdatePlan } from './update.ts';
 
 const MACHINES = 'the machines that it has yet to add or remove';

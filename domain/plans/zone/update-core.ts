@@ -15,7 +15,7 @@ import {
   selectManifestEntries,
   resourceRefsByStep,
   type ZoneManifest,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import { instanceIdOfMachine, machineMatchesSpec } from '../../zone/layout/pools.ts';
 import { planMachineRemoval, type RemovePlan } from '../node/remove.ts';
 import {

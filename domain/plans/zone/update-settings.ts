@@ -14,7 +14,7 @@ import { formerSettingsOfRole, withSettings } from '../../zone/layout/former-set
 import { initialZoneLayout } from '../../zone/layout/layout.ts';
 import { httpsCertificatesFolder } from '../../zone/spec/https.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
-import { withManifestEntry, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { withManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { iamSteps } from '../../zone/steps/access-steps.ts';
 import { wildcardRecordUpdates } from '../../zone/steps/border-steps.ts';
 import { securityGroupSteps } from '../../zone/steps/security-groups.ts';

@@ -28,7 +28,7 @@ import {
   withManifestEntry,
   zoneOverview,
   type ZoneManifest,
-} from '../../zone/state/manifest.ts';
+} from '../../zone/state/zone-manifest.ts';
 import type { UncheckedWave } from '../../zone/state/unchecked-wave.ts';
 import { balancerPortUpdates } from '../../zone/steps/border-steps.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';

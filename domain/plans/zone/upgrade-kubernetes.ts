@@ -14,7 +14,7 @@ import {
   machineKubernetesVersions,
   withKubernetesVersion,
 } from '../../zone/state/kubernetes-versions.ts';
-import type { ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { Tags } from '../../zone/state/releases.ts';
 import { etcdSkewProblem, versionSkewProblem } from '../../zone/state/version-skew.ts';
 import type { PlannedMachineChange } from './update-core.ts';

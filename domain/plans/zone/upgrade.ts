@@ -5,7 +5,7 @@ import { ZonewrightError } from '../../errors.ts';
 import { GENESIS_DIRECTOR } from '../../hosts.ts';
 import type { ZoneFacts } from '../../zone/layout/facts.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
-import { machineNames, assertZoneActive, type ZoneManifest } from '../../zone/state/manifest.ts';
+import { machineNames, assertZoneActive, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { planZone } from './create.ts';
 import type { Route53RecordSet } from '../../zone/dns/environment-records.ts';
 import { planPromotion } from './promote.ts';

@@ -2,7 +2,7 @@ import { whyTrafficBlocksZoneDestroy, type EnvironmentRecord } from '../../envir
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Kind } from '../../resources/index.ts';
-import type { ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 
 /** A zone that has no manifest, identified by the values of its AWS tags. */
 export interface ZoneWithoutManifest {

@@ -1,7 +1,7 @@
 import { SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { certificateAuthorityStepId } from '../../zone/steps/access-steps.ts';
-import type { ManifestEntry, ZoneManifest } from '../../zone/state/manifest.ts';
+import type { ManifestEntry, ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { ContainerImagePolicy } from '../../zone/spec/image-rules.ts';
 import { nodeAcceptsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
 import type { WorkerNode } from '../spec/placement.ts';

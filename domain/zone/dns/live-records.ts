@@ -2,7 +2,7 @@
 import type { Dns } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { Route53RecordSet } from './environment-records.ts';
-import type { ZoneManifest } from '../state/manifest.ts';
+import type { ZoneManifest } from '../state/zone-manifest.ts';
 import { dnsNamesPointingAtZone } from '../../plans/zone/promote.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 

@@ -2,7 +2,7 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { TrafficRecord } from './environment-records.ts';
-import { resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
+import { resourceRefsByStep, type ZoneManifest } from '../state/zone-manifest.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 
 /** A Route 53 health check that connects to a zone's borders. */

@@ -1,6 +1,6 @@
 import { parseMachineName } from './machine-names.ts';
 import { AZ_LETTERS } from './addresses.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/zone-manifest.ts';
 import { borderAddressStep, natAddressStep, type AzLetter } from '../steps/network-steps.ts';
 import { zoneAddressesFromSpec } from './layout.ts';
 

@@ -8,7 +8,7 @@
 import { isEqualJson } from '../../hash.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { withKubernetesDefaults } from '../spec/new-zone-defaults.ts';
-import type { ZoneManifest } from '../state/manifest.ts';
+import type { ZoneManifest } from '../state/zone-manifest.ts';
 import { planMachineInSlot, zoneLayoutWithMachines } from './layout.ts';
 import { machineConfig, type MachineSettings } from './machine-config.ts';
 import { parseMachineName } from './machine-names.ts';

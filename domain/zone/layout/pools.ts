@@ -5,7 +5,7 @@ import { parseMachineName } from './machine-names.ts';
 import { outdatedConfigKeys } from './former-settings.ts';
 import { planMachineInSlot } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/zone-manifest.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { nodeAcceptsPods, labelsForSchedulingGroups } from '../spec/node-labels.ts';
 import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../../plans/node/replace.ts';

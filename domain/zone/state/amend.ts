@@ -2,7 +2,7 @@
 import { canonicalJson } from '../../hash.ts';
 import { resolveOutputs, type PlannedStep } from '../../plan.ts';
 import type { Kind, PlanOf } from '../../resources/index.ts';
-import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from './manifest.ts';
+import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from './zone-manifest.ts';
 
 /**
  * An in-place update of a resource: its manifest entry with the new settings in `plan` and the old ones in `former`. It

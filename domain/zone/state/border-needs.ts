@@ -6,7 +6,7 @@ import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';
 import { activityNamesForResourceKinds, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
-import type { ZoneManifest } from './manifest.ts';
+import type { ZoneManifest } from './zone-manifest.ts';
 import { oldestPossibleBorderVersions, type MachineZonewrightVersion } from './releases.ts';
 
 export interface BorderRequirements {

@@ -4,7 +4,7 @@ import { InvalidInput } from '../../errors.ts';
 import { availabilityZoneIndex, parseMachineName, machineStepIdPrefix } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { etcdVolumeStep } from '../steps/slot-steps.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest } from './manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from './zone-manifest.ts';
 
 export interface ObservedMachine {
   readonly machine: string;

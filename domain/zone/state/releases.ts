@@ -12,7 +12,7 @@ import { parseStoredJsonText } from '../../store/formats.ts';
 import { activitiesServedByBorder, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.ts';
+import { machineNames, type ManifestEntry, type ZoneManifest } from './zone-manifest.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 

@@ -1,6 +1,6 @@
 import { ZonewrightError } from '../../errors.ts';
 import { validateSteps, type PlannedStep } from '../../plan.ts';
-import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from './manifest.ts';
+import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from './zone-manifest.ts';
 
 /**
  * Returns the ids and outputs of the existing resources that the steps depend on, keyed by step id.

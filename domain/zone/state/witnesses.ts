@@ -10,7 +10,7 @@ import {
 } from './health.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest } from './manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from './zone-manifest.ts';
 
 /** State of a machine that EC2 reports as running but that does not respond. */
 export const UNRESPONSIVE_STATE = 'silent';

@@ -4,7 +4,7 @@ import { hasWildcardRecord, PUBLIC_DNS_STEP } from '../dns/dns-steps.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 import { planResourceUpdate, type ResourceUpdate } from '../state/amend.ts';
 import { balancerStep, balancerPorts } from './load-balancer-steps.ts';
-import type { ManifestEntry } from '../state/manifest.ts';
+import type { ManifestEntry } from '../state/zone-manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
 type Names = PlanOf<'dns-records'>;

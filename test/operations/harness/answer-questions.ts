@@ -1,7 +1,7 @@
 /** Simulates an operator who answers the questions of operations, and retries after AWS errors that a user can fix. */
 import type { Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { controlOperation } from '../../../clients/operations/controls.ts';
+import { controlOperation } from '../../../clients/runs/controls.ts';
 import { listOperations } from '../../../planning/runs/operations.ts';
 
 const POLL_MS = 1_000;

@@ -4,7 +4,7 @@ import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import { createActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
 import { withAws } from '../../../connections/aws.ts';
-import { listZoneManifests } from '../../../planning/zones/manifests.ts';
+import { listZoneManifests } from '../../../planning/zones/zone-manifests.ts';
 import type { Laboratory } from './laboratory.ts';
 import { runPhase } from './run.ts';
 import { clearImages, prepareDestroy } from './scenarios.ts';

@@ -2,7 +2,7 @@
 import type { WorkflowHandle } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
-import { findOperationRecord, type OperationRecord } from '../../../clients/operations/records.ts';
+import { findOperationRecord, type OperationRecord } from '../../../clients/runs/records.ts';
 import { TASK_QUEUES } from '../../../domain/queues.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import type { Explanation, OperationProgress } from '../../../domain/explain.ts';

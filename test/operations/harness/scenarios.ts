@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
 import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { listImages, removeImage } from '../../../planning/images/catalog.ts';
-import { readZoneManifest } from '../../../planning/zones/manifests.ts';
+import { readZoneManifest } from '../../../planning/zones/zone-manifests.ts';
 import { readZoneSpec } from '../../../planning/zones/read-spec.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import { hashOfDestroyPlan } from '../../../domain/plans/zone/destroy.ts';

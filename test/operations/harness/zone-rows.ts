@@ -1,7 +1,7 @@
 /** Sequences of operations on an existing zone. Each sequence returns the zone to its initial state. */
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../planning/etcd/backups.ts';
-import { queryObjectRestorePlan } from '../../../planning/operations/restore-objects.ts';
+import { queryObjectRestorePlan } from '../../../planning/requests/restore-objects.ts';
 import { readZoneStateForManifest } from '../../../planning/zones/zone-state.ts';
 import { listRecordSets } from '../../../planning/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../planning/zones/inspect.ts';
@@ -16,7 +16,7 @@ import {
   zoneOverview,
   selectManifestEntries,
   resourceRefsByStep,
-} from '../../../domain/zone/state/manifest.ts';
+} from '../../../domain/zone/state/zone-manifest.ts';
 import { requireEnvironmentHostedZoneId, planPromotion } from '../../../domain/plans/zone/promote.ts';
 import { planMachineRemoval } from '../../../domain/plans/node/remove.ts';
 import { planMachineReplacement } from '../../../domain/plans/node/replace.ts';

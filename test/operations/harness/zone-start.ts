@@ -1,8 +1,8 @@
 /** Helpers that start operations on an existing zone. */
 import { withAws } from '../../../connections/aws.ts';
-import { readZoneManifest } from '../../../planning/zones/manifests.ts';
+import { readZoneManifest } from '../../../planning/zones/zone-manifests.ts';
 import type { OperationType } from '../../../domain/operations.ts';
-import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import type { Laboratory } from './laboratory.ts';
 import type { Start } from './run.ts';
 

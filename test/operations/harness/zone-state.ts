@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
 import { listObjects, readDocument } from '../../../connections/zone-store.ts';
-import { readZoneManifest } from '../../../planning/zones/manifests.ts';
+import { readZoneManifest } from '../../../planning/zones/zone-manifests.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/state/record.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../../system/machines.ts';
 import { until } from '../../waiting.ts';

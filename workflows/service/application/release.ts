@@ -21,7 +21,7 @@ import { MINUTE } from '../../../domain/durations.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
-import { readRecordedServices } from '../../manifest/services.ts';
+import { readRecordedServices } from '../../shared/services.ts';
 import { scheduleMutation } from '../../runtime/activities.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { pollingOptions } from '../../runtime/retries.ts';

@@ -2,7 +2,7 @@
 import type { AwsClients } from '../../connections/aws.ts';
 import { listFolders, readDocument } from '../../connections/zone-store.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
-import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { refuseAttachedCluster } from './zones-only.ts';
 
 /** Reads the manifest of a zone, e.g. `zone03`. Returns undefined if the zone never existed. */

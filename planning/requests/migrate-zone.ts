@@ -11,7 +11,7 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   planMigration,
   type MigratePlan,

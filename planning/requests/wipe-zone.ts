@@ -6,7 +6,7 @@ import { formatTable } from '../text/table.ts';
 import { deletedSchedulesText, tryListScheduleIds } from '../runs/zone-schedules.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { queryWipePlan } from '../zones/inspect.ts';
-import { readZoneManifest } from '../zones/manifests.ts';
+import { readZoneManifest } from '../zones/zone-manifests.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 

@@ -4,7 +4,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { hashOfDestroyPlan, planDestroy } from '../../domain/plans/zone/destroy.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   whyDnsRecordsBlockDestroy,
   uncheckedDnsRecordsWarning,

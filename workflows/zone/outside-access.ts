@@ -7,14 +7,14 @@
  * 4. Delete the attachments, peering connections and keys that are no longer wanted.
  */
 import type { Kind } from '../../domain/resources/index.ts';
-import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanSection } from '../runtime/plan.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { runUndos } from '../runtime/undo.ts';
-import { createManifestEditor, type ManifestEditor } from './manifest.ts';
-import { undoEntryForManifestResource } from './resources.ts';
+import { createManifestEditor, type ManifestEditor } from '../shared/zone-manifest.ts';
+import { undoEntryForManifestResource } from '../shared/resources.ts';
 
 const isRoute = ({ kind }: { readonly kind: Kind }): boolean => kind === 'route';
 const isNoRoute = ({ kind }: { readonly kind: Kind }): boolean => kind !== 'route';

@@ -8,20 +8,20 @@ import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import type { ServicesRecorder } from './record.ts';
-import { stepsForNewServiceGeneration, addInstancesStep } from './steps.ts';
-import { waitUntilInstancesRegistered, serviceWaitOptions } from './waits.ts';
-import { askAboutCanary, canaryDeclined } from './canary.ts';
+import type { ServicesRecorder } from '../service/record.ts';
+import { stepsForNewServiceGeneration, addInstancesStep } from '../service/steps.ts';
+import { waitUntilInstancesRegistered, serviceWaitOptions } from '../service/waits.ts';
+import { askAboutCanary, canaryDeclined } from '../service/canary.ts';
 import {
   drainAndStopServiceInstances,
   registeredCount,
   startServiceInstancesInBatches,
   withoutInstances,
   type Found,
-} from './instances.ts';
-import { metricGateText, waitForMetricGate } from './metric-gate.ts';
-import { soakByPolling } from './soak.ts';
-import { InstanceHistory, STRICT_SOAK } from '../manifest/instance-history.ts';
+} from '../service/instances.ts';
+import { metricGateText, waitForMetricGate } from '../service/metric-gate.ts';
+import { soakByPolling } from '../service/soak.ts';
+import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
 
 /** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
 export async function rollWithoutSplit(

@@ -2,7 +2,7 @@ import { formatDuration } from '../../domain/durations.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planRestore, type RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { RecoveryPlan } from '../../domain/plans/etcd/restore-recovery.ts';
 import { withNamedOutages, type ObservedMachine } from '../../domain/zone/state/control-plane.ts';

@@ -28,7 +28,7 @@ import { assertWithinQuotas, formatQuotaUsage, quotaNeedsOf } from '../account/q
 import { durationMs } from '../input/short-input.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { listZoneManifests } from '../zones/manifests.ts';
+import { listZoneManifests } from '../zones/zone-manifests.ts';
 import { checkZoneDomain } from '../zones/naming.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';

@@ -3,7 +3,7 @@ import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/plans/node/join.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
 import { chooseAvailabilityZones } from '../account/offers.ts';

@@ -8,7 +8,7 @@ import {
   type ManifestEntry,
   type MigrationResult,
   type ZoneState,
-} from '../../domain/zone/state/manifest.ts';
+} from '../../domain/zone/state/zone-manifest.ts';
 import type { NewKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';

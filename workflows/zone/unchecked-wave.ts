@@ -1,7 +1,7 @@
 /** Remembers a wave until its workloads are healthy, so that repeating a stopped update does not break more of them. */
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { UncheckedWave } from '../../domain/zone/state/unchecked-wave.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanSection } from '../runtime/plan.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import { planCarryOver, type ZoneAutomation } from '../../domain/plans/zone/carry-over.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';

@@ -3,7 +3,7 @@ import { ClientError } from '../../connections/errors.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
-import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/manifest.ts';
+import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/zone-manifest.ts';
 import { planMachineRemoval, type RemovePlan } from '../../domain/plans/node/remove.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findZone } from '../zones/find-zone.ts';

@@ -12,11 +12,11 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { PendingResources } from '../../domain/zone/kubernetes/resource-changes.ts';
 import { describeUpdatedResource, type ResourceUpdate } from '../../domain/zone/state/amend.ts';
 import type { SettingsPlan } from '../../domain/plans/zone/update-settings.ts';
-import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanSection } from '../runtime/plan.ts';
 import { applyResources } from './apply-resources.ts';
-import { createManifestEditor, updateResource } from './manifest.ts';
+import { createManifestEditor, updateResource } from '../shared/zone-manifest.ts';
 
 interface ZoneInStore {
   readonly bucket: string;

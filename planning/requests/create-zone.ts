@@ -3,7 +3,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { formatZonePlan, type PlanPrintContext } from '../../domain/plans/zone/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { assertNoUrlCredentialsInZone } from '../input/credentials-in-files.ts';
@@ -14,7 +14,7 @@ import { requireDocument } from '../input/short-input.ts';
 import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
 import { firstFreeZoneIndex, assertZoneBelongsToAccount } from '../zones/zone-index.ts';
 import { uploadInitialResources } from '../zones/initial-resources.ts';
-import { listZoneManifests, readZoneManifest } from '../zones/manifests.ts';
+import { listZoneManifests, readZoneManifest } from '../zones/zone-manifests.ts';
 import { assertNoCidrOverlap } from '../zones/placement.ts';
 import {
   planPreparedZone,

@@ -1,13 +1,13 @@
 /** The additional steps of manifests that run as StatefulSets. Their handler is in `activities/compat/stateful-set-manifests/`. */
-import type { ServiceDescription } from '../../../activities/service/describe.ts';
-import type { PlannedStep } from '../../../domain/plan.ts';
-import type { PlanOf } from '../../../domain/resources/index.ts';
-import type { ServiceChange } from '../../../domain/plans/service/change.ts';
-import type { Operation } from '../../runtime/operation.ts';
-import { applyPlan } from '../../runtime/steps.ts';
-import { serviceWaitOptions } from '../waits.ts';
-import { findObject } from '../../../domain/services/spec/deployment.ts';
-import { serviceObjectsSchema } from '../../../domain/resources/service-objects.ts';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { PlannedStep } from '../../domain/plan.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import type { ServiceChange } from '../../domain/plans/service/change.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import { serviceWaitOptions } from '../service/waits.ts';
+import { findObject } from '../../domain/services/spec/deployment.ts';
+import { serviceObjectsSchema } from '../../domain/resources/service-objects.ts';
 
 type ObjectsPlan = PlanOf<'service-objects'>;
 

@@ -1,6 +1,6 @@
 /** Helpers for reading and deleting the resources that a zone manifest lists. */
 import { chunksOf } from '../../domain/pagination.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { UndoEntry } from '../runtime/undo.ts';
 

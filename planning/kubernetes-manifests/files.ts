@@ -8,7 +8,7 @@ import {
   kubernetesObjectSchema,
   type KubernetesObject,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { decodeKubernetesManifest, parseKubernetesManifests } from './manifest-text.ts';
+import { decodeKubernetesManifest, parseKubernetesManifests } from './text.ts';
 import { readPastLimit } from '../input/yaml-file.ts';
 import { isRecord } from '../../domain/applications/references.ts';
 

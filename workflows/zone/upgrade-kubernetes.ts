@@ -11,7 +11,7 @@ import {
   type KubernetesUpgradePlan,
 } from '../../domain/plans/zone/upgrade-kubernetes.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { createManifestEditor } from './manifest.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
 
 /** @param runMove runs the machine change at this index of the plan */
 export async function upgradeFirstDirector(

@@ -3,7 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
-import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/plans/zone/update.ts';

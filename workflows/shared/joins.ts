@@ -7,7 +7,7 @@ import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { WorkerNodeBatch } from '../../domain/plans/zone/waves.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
-import { createManifestEditor } from './manifest.ts';
+import { createManifestEditor } from './zone-manifest.ts';
 
 /** History length, in events, at which an operation continues as new before it joins the next batch of workers. */
 export const MAX_HISTORY_EVENTS_BEFORE_JOIN = 300;
