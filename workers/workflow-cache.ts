@@ -1,7 +1,7 @@
 /** The size of the workflow worker's cache. A workflow that is not cached is replayed from its history when needed. */
 import { setFlagsFromString } from 'node:v8';
 
-/** Upper limit on the average heap of a cached operation. `test/replay/heap.test.ts` measures it. */
+/** Upper limit on the average heap of a cached operation. `test/workflows/replay/heap.test.ts` measures it. */
 export const HEAP_PER_WORKFLOW_KIB = 640;
 
 /**

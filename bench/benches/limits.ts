@@ -1,6 +1,6 @@
 import { MINUTE } from '../../domain/durations.ts';
 import { LargeDiscovery } from '../../test/agents/large-discovery.ts';
-import { ago, CountedStore, oldOperations, recordOf } from '../../test/cli/counted-store.ts';
+import { ago, CountedStore, oldOperations, recordOf } from '../../test/clients/cli/counted-store.ts';
 import { startBalancedZoneProxy, ZONES } from '../../test/workers/balanced-zone-proxy.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';

@@ -15,7 +15,7 @@ import pMap from 'p-map';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { KillableWorker } from '../../test/operations/harness/worker.ts';
+import { KillableWorker } from '../../test/faults/harness/worker.ts';
 import { REGION, startS3 } from '../../test/sandbox/aws-proxy-fixture.ts';
 import { TemporalCluster } from '../../test/system/temporal-cluster.ts';
 import { workflowBundle } from '../../workers/bundle.ts';

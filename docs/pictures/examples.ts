@@ -15,7 +15,7 @@ import {
 } from '../../planning/zones/machines.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
-import { recordedHistories } from '../../test/replay/histories.ts';
+import { recordedHistories } from '../../test/workflows/replay/histories.ts';
 
 const RECORDED = 'NodeJoin-aborted';
 const INSTANCES_BY_NODE: Readonly<Record<string, readonly string[]>> = {

@@ -4,7 +4,7 @@ import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { activeZone, withWorkers } from '../decisions/zones.ts';
+import { activeZone, withWorkers } from '../workflows/decisions/zones.ts';
 import { startCloud } from './emulator.ts';
 import { inActivity, SETTINGS } from './run-handler.ts';
 

@@ -19,7 +19,7 @@ import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { assertOutsideAccessPossible } from '../../planning/zones/outside-access.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { planOf, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, errorCodeOf, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';

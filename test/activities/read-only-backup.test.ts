@@ -32,7 +32,7 @@ import { assertStoreUsable } from '../../connections/backups/store-check.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { failedChecksText } from '../../domain/etcd/proof.ts';
 import { createLocalCa } from '../../sandbox/hollow-zone/local-servers.ts';
-import { createTestUser, zonewright } from '../cli/cli.ts';
+import { createTestUser, zonewright } from '../clients/cli/cli.ts';
 import { REGION, startS3 } from '../sandbox/aws-proxy-fixture.ts';
 import { startEtcd, startEtcdRelease } from './etcd-fixture.ts';
 import { limitedStore } from './limited-store.ts';

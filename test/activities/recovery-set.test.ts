@@ -76,7 +76,7 @@ import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { readBundle } from '../../activities/compat/stateful-set-manifests/bundles.ts';
 import { sharedDocuments } from '../../domain/backups/import-documents.ts';
 import { useStore } from './snapshot-fixture.ts';
-import { createTestUser, zonewright } from '../cli/cli.ts';
+import { createTestUser, zonewright } from '../clients/cli/cli.ts';
 
 const [bucket, zone] = ['recovery-sets', 'zone03'];
 const { signal } = new AbortController();

@@ -4,7 +4,7 @@ import { after, before, test } from 'node:test';
 import { createCollectionClient } from '../../activities/cloud/kubernetes/collections.ts';
 import { removedApiQueries } from '../../activities/zone/removed-api-queries.ts';
 import { isAmongKinds, kindsRemovedBy } from '../../domain/objects/removed-apis.ts';
-import { startResettingServer } from '../requests/refusing-servers.ts';
+import { startResettingServer } from '../planning/refusing-servers.ts';
 import { startApiServer, type TestApiServer } from './api-server-fixture.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { inActivity } from './run-handler.ts';

@@ -11,7 +11,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { activeZone, withTwin, withWorkers } from '../decisions/zones.ts';
+import { activeZone, withTwin, withWorkers } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { startCloud } from './emulator.ts';
 

@@ -11,7 +11,7 @@ import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { keyQueries } from '../../activities/pki/key-queries.ts';
 import { backupKeys, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { handlerRunner, inActivity, uniqueOwner } from './run-handler.ts';

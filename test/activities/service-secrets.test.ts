@@ -37,8 +37,8 @@ import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/
 import { MetricGateSecrets } from '../../workers/gate-secrets.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { machineConfig, makeRoot, profileIds } from '../agents/machine-fixture.ts';
-import { createTestUser } from '../cli/cli.ts';
-import { runWithEnv } from '../cli/in-process.ts';
+import { createTestUser } from '../clients/cli/cli.ts';
+import { runWithEnv } from '../clients/cli/in-process.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createRecordedMachines, recordCertificates, recordServices } from './known-machine.ts';

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import type { TestEtcd } from './etcd-fixture.ts';
-import { useTemporal } from '../cli/cli.ts';
+import { useTemporal } from '../clients/cli/cli.ts';
 
 /** Runs `etcdctl snapshot save` into the etcd's folder, and returns the file's path. */
 export async function saveSnapshot({ access, folder }: TestEtcd, name: string): Promise<string> {

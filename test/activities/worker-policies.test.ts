@@ -142,7 +142,7 @@ test("builders share a role, but only a bake's own machines have its rights, and
   assert.equal(await errorCodeOf(writeFrom('vpc-1')), 'AccessDenied');
 });
 
-/** `test/decisions/create-zone.test.ts` covers the operation's question and the `retry` answer. */
+/** `test/workflows/decisions/create-zone.test.ts` covers the operation's question and the `retry` answer. */
 test('reports expired credentials, and the same step succeeds once they are renewed', async () => {
   const session = async (DurationSeconds: number) => {
     const role = { RoleArn: workerRoleArns(place).aws, RoleSessionName: 'test', DurationSeconds };

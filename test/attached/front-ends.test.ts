@@ -18,11 +18,11 @@ import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { startEtcd, type TestEtcd } from '../activities/etcd-fixture.ts';
-import { runInProcess } from '../cli/in-process.ts';
-import { ToyOperations } from '../cli/toy-operations.ts';
-import { SECRET, WebhookReceiver } from '../cli/webhook-receiver.ts';
+import { runInProcess } from '../clients/cli/in-process.ts';
+import { ToyOperations } from '../clients/cli/toy-operations.ts';
+import { SECRET, WebhookReceiver } from '../clients/cli/webhook-receiver.ts';
 import { backup } from '../domain/backup-fixture.ts';
-import { RealBot, sectionsText } from '../slack/real-bot.ts';
+import { RealBot, sectionsText } from '../clients/slack/real-bot.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { untilValue } from '../waiting.ts';
 

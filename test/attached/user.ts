@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { HealthReport } from '../../clients/serve/health.ts';
-import type { CliResult } from '../cli/cli.ts';
+import type { CliResult } from '../clients/cli/cli.ts';
 import { freeAddresses } from '../free-addresses.ts';
 import { BUCKET, CREDENTIALS } from '../machine/stand-ins.ts';
 import { until, deadlineMs } from '../waiting.ts';

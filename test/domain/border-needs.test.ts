@@ -15,7 +15,7 @@ import {
   type MachineVersionSources,
   type Tags,
 } from '../../domain/zone/state/releases.ts';
-import { isDeclared } from '../decisions/declared.ts';
+import { isDeclared } from '../workflows/decisions/declared.ts';
 import { borderActivityLines } from '../releases/surface.ts';
 
 const ROOT = join(import.meta.dirname, '../..');

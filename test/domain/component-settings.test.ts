@@ -14,7 +14,7 @@ import { planZone } from '../../domain/plans/zone/create.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { nodeFacts } from '../agents/machine-fixture.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const specWith = (more: object) => zoneSpec({ kubernetes: { ...zoneSpec().kubernetes, ...more } });

@@ -11,7 +11,7 @@ import { labelsForSchedulingGroups } from '../../domain/zone/spec/node-labels.ts
 import { withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { recordedService } from './recorded-service.ts';
 import { someWorkers } from './workers.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const APP = { name: 'app', image: 'app:1', port: 80 };
 

@@ -20,7 +20,7 @@ import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { assertImagesNotOutdated, imagesToLaunch } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { unitText } from '../agents/unit-files.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { etcdUsage, threeMembers, withAlarm, withMemberDown } from './etcd-usage-fixture.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 

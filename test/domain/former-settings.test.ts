@@ -5,7 +5,7 @@ import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { machineMatchesSpec } from '../../domain/zone/layout/pools.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
 
 type Settings = Partial<ZoneSpecInput>;

@@ -14,7 +14,7 @@ import { lostOnlyDirector, observeControlPlane } from '../../domain/zone/state/c
 import { withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { evaluatePolicies, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { GENESIS as genesis, HOSTS as hosts } from './genesis-fixtures.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 

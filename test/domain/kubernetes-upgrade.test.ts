@@ -16,7 +16,7 @@ import {
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { Tags } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const [NEW_IMAGE, NEWER_IMAGE] = ['ami-0135', 'ami-0136'];
 const director = (count: 1 | 3) => ({ director: { instanceType: 't3.medium', count } });

@@ -13,7 +13,7 @@ import { planZone } from '../../domain/plans/zone/create.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const specWith = (networkPolicy?: boolean) => withKubernetesSettings(zoneSpec(), { networkPolicy });

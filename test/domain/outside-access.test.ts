@@ -8,7 +8,7 @@ import { inheritOutsideAccess, outsideAccessLines } from '../../domain/plans/zon
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { unitText } from '../agents/unit-files.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const cidr = '10.30.0.0/16';

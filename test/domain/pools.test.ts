@@ -13,7 +13,7 @@ import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { needsWorkerNodeBatches } from '../../domain/plans/zone/waves.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const [A, B, C] = zoneSpec().availabilityZones;

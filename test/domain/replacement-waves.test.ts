@@ -4,7 +4,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { assertQuotaForUpdate } from '../../planning/updates/surge-quotas.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
 
 function plan(pools, podCidr = '10.64.0.0/16') {

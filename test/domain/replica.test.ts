@@ -7,8 +7,8 @@ import { describeCopy, replicaKeys } from '../../domain/backups/replica.ts';
 import { replicaKeepDays } from '../../domain/iam/replica-stack.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { backupResponses } from '../decisions/backup-responses.ts';
-import type { World } from '../decisions/world.ts';
+import { backupResponses } from '../workflows/decisions/backup-responses.ts';
+import type { World } from '../workflows/decisions/world.ts';
 
 const replica = { bucket: 'copies', region: 'eu-west-1', kmsKey: 'alias/zonewright-replica' };
 const objectLock = { mode: 'compliance', days: 30 } as const;

@@ -16,7 +16,7 @@ import {
 } from '../../domain/zone/state/control-plane.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { backup, CREATED } from './backup-fixture.ts';
 
 function zoneOf(count: 1 | 3 | 5, more: Partial<ZoneSpecInput['director']> = {}): ZoneManifest {

@@ -5,8 +5,8 @@ import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { restoredServiceRecord, splitForCommittedVersion } from '../../domain/services/state/restored.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';
-import { servicesOf, withServices } from '../decisions/running-services.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { servicesOf, withServices } from '../workflows/decisions/running-services.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { BACKUP_KEYS, backupDocuments, storeWith } from './recovery-fixture.ts';
 
 const zone = activeZone();

@@ -27,7 +27,7 @@ import { assertImagesNotOutdated } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';
 import { unitText } from '../agents/unit-files.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const KEY_STEP = 'pki/secrets-encryption';

@@ -7,7 +7,7 @@ import { serviceName } from '../../domain/services/spec/attributes.ts';
 import { coreServices } from '../../domain/services/spec/core.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 function servicesOf(changes: Partial<ZoneSpecInput>) {
   const { spec, facts } = activeZone(changes).manifest ?? assert.fail();

@@ -19,7 +19,7 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { diffTags } from '../../domain/zone/spec/tags.ts';
 import { jsonSchemas } from '../../schema/schemas.ts';
-import { runInProcess } from '../cli/in-process.ts';
+import { runInProcess } from '../clients/cli/in-process.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'written-forms-'));
 after(() => rmSync(home, { recursive: true }));

@@ -6,7 +6,7 @@ import {
   withoutManifestEntries,
   type ZoneManifest,
 } from '../../domain/zone/state/zone-manifest.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';
 const manifest = activeZone().manifest ?? assert.fail('no manifest');

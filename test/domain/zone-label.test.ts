@@ -6,7 +6,7 @@ import { planLabels, labelChangesSchema } from '../../domain/plans/node/label.ts
 import { withManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { labelsForSchedulingGroups } from '../../domain/zone/spec/node-labels.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const FRONTENDS = Object.keys(labelsForSchedulingGroups(['frontends']))[0] ?? '';
 const { manifest } = activeZone();

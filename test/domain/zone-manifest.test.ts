@@ -26,7 +26,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/state/zone-manifest.ts';
 import { planOf, randomNumbers, someSpec, zoneFacts, zoneSpec } from './zone-fixtures.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const AT = '2030-01-31T12:00:00.000Z';
 const LATER = '2030-01-31T12:01:00.000Z';

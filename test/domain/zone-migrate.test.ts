@@ -7,7 +7,7 @@ import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planMigration, type MigrateRequest } from '../../domain/plans/zone/migrate.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const sample = new URL('../fixtures/releases/0.1.0/stored/store/zones/zone03/manifest.json', import.meta.url);
 const old = parseStoredJsonText(zoneManifestSchema, readFileSync(sample, 'utf8'), 'the sample');

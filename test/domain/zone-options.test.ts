@@ -18,7 +18,7 @@ import { labelAndTagLines, ingressRuleLines } from '../../domain/plans/zone/prin
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { evaluatePolicies, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 type Changes = Partial<ZoneSpecInput>;

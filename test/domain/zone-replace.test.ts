@@ -6,7 +6,7 @@ import { withManifestEntry, type ZoneManifest } from '../../domain/zone/state/zo
 import { planMachineReplacement, type ReplaceRequest } from '../../domain/plans/node/replace.ts';
 import { planWorkerNodeChanges } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 
 const POOLS = [
   { instanceType: 't3.medium', count: 1 },

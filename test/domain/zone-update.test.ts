@@ -6,7 +6,7 @@ import { schedulingGroupsInLabels } from '../../domain/zone/spec/node-labels.ts'
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
-import { createTestUser, useTemporal } from '../cli/cli.ts';
+import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
 
 const root = join(import.meta.dirname, '../..');
 
 /** Runs a program to completion, and returns the modules that it loaded. */
 function filesLoadedBy(program: string, env: Record<string, string>, ...words: string[]): string[] {
-  const args = ['--import', join(root, 'test/cli/loaded.ts'), join(root, program), ...words];
+  const args = ['--import', join(root, 'test/clients/cli/loaded.ts'), join(root, program), ...words];
   const { stdout } = spawnSync(process.execPath, args, {
     env: { ...process.env, ...env },
     encoding: 'utf8',

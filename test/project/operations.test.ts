@@ -11,10 +11,10 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import { OPERATION_TRAITS } from '../../domain/operations/traits.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { loadOperationModule } from '../../planning/plan-operation.ts';
-import { PARENT_OPERATIONS } from '../operations/harness/parent-operations.ts';
-import { SCENARIO_TYPES } from '../operations/harness/scenarios.ts';
-import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
-import { PRESENT, recordedHistories } from '../replay/histories.ts';
+import { PARENT_OPERATIONS } from '../faults/harness/parent-operations.ts';
+import { SCENARIO_TYPES } from '../faults/harness/scenarios.ts';
+import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../faults/harness/zone-rows.ts';
+import { PRESENT, recordedHistories } from '../workflows/replay/histories.ts';
 
 const types = Object.keys(operations) as OperationType[];
 
@@ -27,7 +27,7 @@ test('the fault injection harness covers every operation', () => {
   assert.deepEqual(
     types.filter((type) => !disturbed.has(type)),
     [],
-    'add a row to test/operations/harness/zone-rows.ts',
+    'add a row to test/faults/harness/zone-rows.ts',
   );
 });
 
@@ -36,7 +36,7 @@ test('every operation has a recorded history of a successful run', () => {
   assert.deepEqual(
     types.filter((type) => !recorded.has(`${type}-completed`)),
     [],
-    'record it: a scene in test/replay/product-scenes.ts, then node test/replay/record.ts',
+    'record it: a scene in test/workflows/replay/product-scenes.ts, then node test/workflows/replay/record.ts',
   );
 });
 

@@ -24,7 +24,7 @@ import { after, before, test } from 'node:test';
 import { buildSync } from 'esbuild';
 import project from '../../package.json' with { type: 'json' };
 import { workflowBundleVersion } from '../../workers/version.ts';
-import { createTestUser, useTemporal } from '../cli/cli.ts';
+import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
 import { unpack } from './installed-package.ts';
 

@@ -154,7 +154,7 @@ test('a new file runs in npm test, in the stage of its folder', () => {
       'unit: test/domain/z.test.ts',
       'unit: test/sandbox/aws-e.test.ts',
       'sandbox: test/sandbox/a/d.test.ts',
-      'sandbox: test/operations/c.test.ts',
+      'sandbox: test/faults/c.test.ts',
       'sandbox: test/system/b.test.ts',
       'shared zone: test/zone/new.test.ts',
     ],
@@ -169,7 +169,7 @@ test('npm test and the gate together run every file once, and every file listed 
 test('npm test runs the demo, replay, and the decisions of all six workflows', () => {
   const decisions =
     'bake-ami create-zone rolling-service-update etcd-backup-restore node-join node-remove'.split(' ');
-  const names = ['system/demo', 'replay/replay', ...decisions.map((name) => `decisions/${name}`)];
+  const names = ['system/demo', 'workflows/replay/replay', ...decisions.map((name) => `workflows/decisions/${name}`)];
   const paths = pathsOf('test');
   assert.deepEqual(
     names.filter((name) => !paths.includes(`test/${name}.test.ts`)),

@@ -77,7 +77,7 @@ export async function prepare(
 `,
   },
   {
-    path: 'test/operations/harness/zone-rows.ts',
+    path: 'test/faults/harness/zone-rows.ts',
     after: 'export const ZONE_ROWS: readonly ZoneRow[] = [\n',
     text: `  {
     name: 'a zone is greeted',

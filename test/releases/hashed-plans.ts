@@ -2,7 +2,7 @@
 import { planners } from '../../domain/plans/planners.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { withReleasedHash } from '../../domain/plans/hash.ts';

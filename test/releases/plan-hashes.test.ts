@@ -11,7 +11,7 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { hashOf } from './hashed-plans.ts';
 
 /** Computed by the code of 0.2.0 from the same zone and service. */

@@ -38,7 +38,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateAuthorityStepId } from '../../domain/zone/steps/access-steps.ts';
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import { TestProvider } from '../activities/openid-provider.ts';
-import { activeZone } from '../decisions/zones.ts';
+import { activeZone } from '../workflows/decisions/zones.ts';
 import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';
 import { CALLER_ARN, memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { noteServices, type Recording } from './recording.ts';

@@ -23,7 +23,7 @@ export async function recordRelease(folder: string, histories: string): Promise<
   if (existsSync(folder))
     throw new Error(`${action}: a release is never recorded over; raise the version in package.json`);
   if (!existsSync(histories))
-    throw new Error(`${action}: it has no histories yet; run "node test/replay/record.ts" first`);
+    throw new Error(`${action}: it has no histories yet; run "node test/workflows/replay/record.ts" first`);
   const [previous, commit] = Object.entries(RELEASE_COMMITS).at(-1);
   const untested = notPassedSince(ROOT, commit, selectTests(findTests(ROOT), 'gate'));
   if (untested.length > 0)

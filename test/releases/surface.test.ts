@@ -11,8 +11,8 @@ import { migrateDeprecatedInput } from '../../domain/compat/deprecated-inputs.ts
 import { parse } from '../../domain/input/parse.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
-import { createTestUser } from '../cli/cli.ts';
-import { runWithEnv } from '../cli/in-process.ts';
+import { createTestUser } from '../clients/cli/cli.ts';
+import { runWithEnv } from '../clients/cli/in-process.ts';
 import { EXCEPTIONS } from './exceptions.ts';
 import { recordRelease } from './record.ts';
 import { exampleUser, fieldsOfValue, type OutputSample } from './samples.ts';

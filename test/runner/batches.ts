@@ -14,9 +14,9 @@ export interface FileBatch {
 
 /** The sizes are small enough to keep all processors busy, and to replace the time-skipping server before it grows slow. */
 const BATCHED = [
-  { folder: 'test/decisions/', size: 6, fixture: 'decisions.ts' },
+  { folder: 'test/workflows/decisions/', size: 6, fixture: 'decisions.ts' },
   { folder: 'test/activities/', size: 8 },
-  { folder: 'test/requests/', size: 8 },
+  { folder: 'test/planning/', size: 8 },
   { folder: 'test/domain/', size: 30 },
 ];
 

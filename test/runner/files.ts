@@ -26,7 +26,7 @@ const STAGE_BY_PATH: readonly (readonly [RegExp, Stage])[] = [
   // Each starts a sandbox of its own.
   [/^test\/system\/(light-)?demo\.test\.ts$/, 'alone'],
   [/^test\/sandbox\/(?!aws-)/, 'sandbox'],
-  [/^test\/operations\//, 'sandbox'],
+  [/^test\/faults\//, 'sandbox'],
   [/^test\/system\//, 'sandbox'],
   [/^test\/zone\//, 'shared zone'],
 ];

@@ -18,7 +18,7 @@ import { readWithFixtures } from './inputs.ts';
 
 /** Unit tests that create namespaces or listen on port 53. */
 const UNIT_TESTS_WITH_ROOT =
-  /^test\/(agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)|slack\/(second-person|workflows))\.test\.ts$/;
+  /^test\/(agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)|clients\/slack\/(second-person|workflows))\.test\.ts$/;
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
   /^test\/(sandbox\/(kernel-limits|load|metadata)|services\/hollow|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;
@@ -65,7 +65,7 @@ export function toolsOf(root: string, file: TestFile): ToolName[] {
 }
 
 /** Folders of mostly pure tests. */
-const QUICK_FOLDERS = /^test\/(connections|domain|replay)\//;
+const QUICK_FOLDERS = /^test\/(connections(?!\/payloads)|domain|workflows\/replay)\//;
 
 /** Whether `--quick` runs the file: it takes seconds, and needs no program but Node. */
 export const isQuick = (root: string, file: TestFile): boolean =>

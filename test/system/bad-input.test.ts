@@ -10,7 +10,7 @@ import { stringify } from 'yaml';
 import { isAlive, findSandboxProcesses } from '../../sandbox/processes.ts';
 import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
-import { zonewright, type CliResult } from '../cli/cli.ts';
+import { zonewright, type CliResult } from '../clients/cli/cli.ts';
 import { obtainToolByName, SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { root } from './cli.ts';
 

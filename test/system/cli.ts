@@ -7,8 +7,8 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { listObjects } from '../../connections/zone-store.ts';
 import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
-import { zonewright, type CliResult } from '../cli/cli.ts';
-import { AwsProxyControl } from '../operations/harness/aws-proxy-control.ts';
+import { zonewright, type CliResult } from '../clients/cli/cli.ts';
+import { AwsProxyControl } from '../faults/harness/aws-proxy-control.ts';
 
 export { until } from '../waiting.ts';
 

@@ -21,7 +21,7 @@ import { SANDBOX_SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
 import { readSandboxState, writePrivateJson } from '../../sandbox/state.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { CLUSTER_TOOLS, TemporalCluster } from './temporal-cluster.ts';
 import { until } from '../waiting.ts';

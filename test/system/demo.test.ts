@@ -10,7 +10,7 @@ import { findLeftoverSandboxResources } from '../../sandbox/leftovers.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** A separate home has no baked image, so the bake really runs. */

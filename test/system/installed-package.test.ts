@@ -10,7 +10,7 @@ import { delimiter, join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { copyCheckout, pack } from '../project/checkout-copy.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-installed-'));

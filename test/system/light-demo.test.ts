@@ -10,7 +10,7 @@ import { findSandboxProcesses } from '../../sandbox/processes.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { obtainAllTools } from '../../toolchain/index.ts';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { until } from '../waiting.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-light-'));

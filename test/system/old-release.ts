@@ -34,7 +34,7 @@ import {
 } from '../../sandbox/state.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import '../aws-environment.ts';
-import type { CliResult } from '../cli/cli.ts';
+import type { CliResult } from '../clients/cli/cli.ts';
 import { obtainCheckout, type Release, toolVariables } from './old-checkout.ts';
 
 const ROOT = join(import.meta.dirname, '../..');

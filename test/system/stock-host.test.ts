@@ -21,7 +21,7 @@ import { test } from 'node:test';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { obtainAllTools, TOOLS } from '../../toolchain/index.ts';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout } from '../project/checkout-copy.ts';
 import { artifactPath } from '../runner/artifacts.ts';
 import { ACCELERATION } from './kernel/vm.ts';

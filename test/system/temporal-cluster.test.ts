@@ -10,8 +10,8 @@ import { deleteQueryWorkflow, startQueryWorkflow } from '../../planning/zones/in
 import type { ContextFile } from '../../domain/context.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { OUTCOMES } from '../../domain/operations/states.ts';
-import { createTestUser } from '../cli/cli.ts';
-import { runWithEnv, type InProcessResult } from '../cli/in-process.ts';
+import { createTestUser } from '../clients/cli/cli.ts';
+import { runWithEnv, type InProcessResult } from '../clients/cli/in-process.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { CLUSTER_TOOLS, TemporalCluster } from './temporal-cluster.ts';
 import { until } from '../waiting.ts';

@@ -1,5 +1,5 @@
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { ToyOperations } from '../cli/toy-operations.ts';
+import { ToyOperations } from '../clients/cli/toy-operations.ts';
 
 /** A Temporal server and emulated AWS without workers. Tests start their own with `startWorker`. */
 export interface Environment {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { ToyOperations } from '../cli/toy-operations.ts';
+import { ToyOperations } from '../clients/cli/toy-operations.ts';
 
 const SCRIPT = join(import.meta.dirname, '../../workers/health.ts');
 

@@ -3,7 +3,7 @@ import { requiredTsToMs } from '@temporalio/common/lib/time.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { openEnvironment } from './environment.ts';
 import { startWorker } from './worker.ts';
 import { untilValue } from '../waiting.ts';

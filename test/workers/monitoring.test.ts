@@ -10,7 +10,7 @@ import { listOperations } from '../../planning/runs/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startPrometheus } from './prometheus.ts';
 import { Scrape } from './scrape.ts';

@@ -25,8 +25,8 @@ import {
   workflowBundleVersion,
 } from '../../workers/version.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
-import { Cloud, type Script } from '../decisions/cloud.ts';
-import { World } from '../decisions/world.ts';
+import { Cloud, type Script } from '../workflows/decisions/cloud.ts';
+import { World } from '../workflows/decisions/world.ts';
 import { obtainCheckout } from '../system/old-checkout.ts';
 import { untilValue } from '../waiting.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';

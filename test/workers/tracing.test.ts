@@ -1,7 +1,7 @@
 /** Traces across all processes, from a CLI command to its AWS requests, as a collector receives them. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { TraceReceiver } from './trace-receiver.ts';
 import { openEnvironment, type Environment } from './environment.ts';
 import { startWorker } from './worker.ts';

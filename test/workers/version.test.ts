@@ -24,7 +24,7 @@ import {
   shouldPromoteWorkerVersion,
   workflowBundleVersion,
 } from '../../workers/version.ts';
-import { createTestUser, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
+import { createTestUser, useTemporal, zonewright, type CliResult } from '../clients/cli/cli.ts';
 import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 import { untilValue } from '../waiting.ts';

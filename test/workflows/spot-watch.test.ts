@@ -21,8 +21,8 @@ import {
   registerTemporalWorkerVersion,
   workflowBundleVersion,
 } from '../../workers/version.ts';
-import { activeZone } from '../decisions/zones.ts';
-import { AwsProxyControl } from '../operations/harness/aws-proxy-control.ts';
+import { activeZone } from './decisions/zones.ts';
+import { AwsProxyControl } from '../faults/harness/aws-proxy-control.ts';
 import { startAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 import { until } from '../waiting.ts';
 import { toyBundle } from './toy-bundle.ts';

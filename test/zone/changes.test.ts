@@ -8,7 +8,7 @@ import { after, before, suite, test } from 'node:test';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { discoveryAccess, ETCDCTL } from '../operations/harness/discovery-keys.ts';
+import { discoveryAccess, ETCDCTL } from '../faults/harness/discovery-keys.ts';
 import { inside, powerCut } from '../system/machines.ts';
 import { good, json, sandbox, until } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';

@@ -8,14 +8,14 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import type { Documents } from '../../clients/terminal/documents.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
-import { MAY_STAY } from '../operations/harness/end-state.ts';
-import { closeLaboratory, openLaboratory, type Laboratory } from '../operations/harness/laboratory.ts';
+import { MAY_STAY } from '../faults/harness/end-state.ts';
+import { closeLaboratory, openLaboratory, type Laboratory } from '../faults/harness/laboratory.ts';
 import {
   childOperationsOf,
   killUntilEnd,
   PARENT_OPERATIONS,
-} from '../operations/harness/parent-operations.ts';
-import { Workers } from '../operations/harness/workers.ts';
+} from '../faults/harness/parent-operations.ts';
+import { Workers } from '../faults/harness/workers.ts';
 import { seed } from '../sampling.ts';
 import { awsProxy, good, json, until } from '../system/cli.ts';
 import { machinesOf } from '../system/machines.ts';

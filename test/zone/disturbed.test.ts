@@ -5,12 +5,12 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { differences } from '../operations/harness/end-state.ts';
+import { differences } from '../faults/harness/end-state.ts';
 import { onlyIfSampled, sample, seed } from '../sampling.ts';
-import { applyService, SERVICE } from '../operations/harness/service-steps.ts';
-import { DisturbedZone, modesOf } from '../operations/harness/zone-modes.ts';
-import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
-import { zoneState } from '../operations/harness/zone-state.ts';
+import { applyService, SERVICE } from '../faults/harness/service-steps.ts';
+import { DisturbedZone, modesOf } from '../faults/harness/zone-modes.ts';
+import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../faults/harness/zone-rows.ts';
+import { zoneState } from '../faults/harness/zone-state.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { ZONE } from './shared-zone.ts';
 

@@ -8,7 +8,7 @@ import { after, before, suite, test } from 'node:test';
 import { ownCalls } from '../../bench/calls.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { assertSmallHistories } from '../decisions/histories.ts';
+import { assertSmallHistories } from '../workflows/decisions/histories.ts';
 import { kubectl, powerCut, withEc2 } from '../system/machines.ts';
 import { awsProxy, good, run, until } from '../system/cli.ts';
 import { runFleet } from './hollow/fleet.ts';

@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { LoadGenerator, LoadTestReport } from '../../sandbox/load/load.ts';
 import { mergeLoadTestReports } from '../../sandbox/load/merge-reports.ts';
-import { discoveryAccess } from '../operations/harness/discovery-keys.ts';
+import { discoveryAccess } from '../faults/harness/discovery-keys.ts';
 import { nsenterCommand, inside, type Machine } from '../system/machines.ts';
 import type { Outage } from '../request-loss.ts';
 import { startLoads } from './web-service.ts';

@@ -8,7 +8,7 @@ import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { LoadGenerator } from '../../sandbox/load/load.ts';
-import { runPipeline } from '../library/pipeline.ts';
+import { runPipeline } from '../clients/library/pipeline.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { good, json, run, until, USER_ENV } from '../system/cli.ts';

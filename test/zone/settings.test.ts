@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { fetchHttps } from '../agents/acme-fixture.ts';
 import { Browser } from '../agents/browser.ts';
-import { zonewright } from '../cli/cli.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import { good, keysBelow, operations, run, until } from '../system/cli.ts';
 import { inside, kubectl, machinesOf } from '../system/machines.ts';
 import { InternetServices } from './internet-services.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { basename, dirname } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { RealBot, sectionsText } from '../slack/real-bot.ts';
+import { RealBot, sectionsText } from '../clients/slack/real-bot.ts';
 import { good, json, run, USER_ENV } from '../system/cli.ts';
 import type { Machine } from '../system/machines.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { TemporalUiPage } from '../cli/temporal-ui-page.ts';
+import { TemporalUiPage } from '../clients/cli/temporal-ui-page.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { artifactPath } from '../runner/artifacts.ts';
 import { good, json } from '../system/cli.ts';

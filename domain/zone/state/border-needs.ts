@@ -1,6 +1,6 @@
 /**
  * The activities that each operation needs the zone's borders to serve. They are checked before anything changes.
- * test/decisions/server.ts and test/domain/border-needs.test.ts compare this list with what the workflows schedule.
+ * test/workflows/decisions/server.ts and test/domain/border-needs.test.ts compare this list with what the workflows schedule.
  */
 import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';

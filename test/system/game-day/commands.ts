@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { sandboxHome } from '../../../sandbox/state.ts';
-import { zonewright } from '../../cli/cli.ts';
+import { zonewright } from '../../clients/cli/cli.ts';
 import { kubectl as kubectlOn, machinesOf } from '../machines.ts';
 
 export const ZONE = 'zone06';

@@ -1,0 +1,50 @@
+/** Records waves, a maintenance window, a spot interruption and a repair, in a sandbox zone that runs a service. */
+import type { Client } from '@temporalio/client';
+import { withTemporal } from '../../../connections/session.ts';
+import { DAY } from '../../../domain/durations.ts';
+import { spotWatchWorkflowId } from '../../../domain/zone/automation/spot.ts';
+import { awsProxy, good, until } from '../../system/cli.ts';
+import { machinesOf, powerCut } from '../../system/machines.ts';
+import { startBeforeWindow } from '../../zone/node-operations/waves.ts';
+import { OwnZone } from '../../zone/own-zone.ts';
+import { recordHistory, recordLatest, runsOf } from './histories.ts';
+
+export async function recordNodes(): Promise<void> {
+  const zone = new OwnZone(9);
+  await zone.create({ 'workers.0': { instanceType: 't3.medium', count: 3, maxSurge: 2, spot: true } });
+  await zone.serve(3);
+  await withTemporal(async ({ client }) => {
+    await interruptNode(client, zone);
+    await zone.update({ 'workers.0.spot': undefined });
+    await recordLatest(client, 'UpdateZone-in-waves');
+    await repairNode(client, zone);
+    await startBeforeWindow(zone, DAY);
+    const update = client.workflow.getHandle(`update-${zone.name}`);
+    await good('op', 'abort', update.workflowId, '--yes', '--reason', 'recorded');
+    await update.result().catch(() => undefined);
+    console.log(await recordHistory('UpdateZone-aborted-before-its-window', update));
+  });
+  await zone.destroy();
+}
+
+async function interruptNode(client: Client, zone: OwnZone): Promise<void> {
+  const { id } = await zone.machine('worker-0');
+  const [watch] = await runsOf(client, `WorkflowId = '${spotWatchWorkflowId(zone.name)}'`);
+  await awsProxy().interrupt([id], 120);
+  const interruption = client.workflow.getHandle(`spot-${zone.name}-${id}`);
+  await until('the interruption to be noticed', 120, async () => Boolean(await interruption.describe()));
+  await interruption.result();
+  console.log(await recordHistory('SpotWatch-interrupted', watch!));
+  console.log(await recordHistory('SpotInterruption-replaced', interruption));
+}
+
+async function repairNode(client: Client, zone: OwnZone): Promise<void> {
+  await zone.update({ selfReplace: { afterSeconds: 1 } });
+  const [node] = (await machinesOf(zone.name, 'worker-*')).values();
+  await powerCut(node!);
+  await zone.waitForWatch('one replacement', ({ done }) => done.length === 1);
+  const [repair] = await runsOf(client, `WorkflowType = 'NodeReplace'`);
+  console.log(await recordHistory('NodeReplace-repaired', repair!));
+  const { workflowId, runId } = (await repair!.describe()).parentExecution!;
+  console.log(await recordHistory('ZoneWatch-replaced', client.workflow.getHandle(workflowId, runId)));
+}

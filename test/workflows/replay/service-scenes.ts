@@ -1,0 +1,72 @@
+/** Records the rolls that the demo does not have, in a zone without machines. */
+import assert from 'node:assert/strict';
+import { rollOptionsSchema } from '../../../domain/plans/service/roll.ts';
+import { HollowZone } from '../../../sandbox/hollow-zone/zone.ts';
+import { ServiceHarness } from '../../services/harness.ts';
+import { HollowService } from '../../services/hollow-service.ts';
+import { application, readAsStatefulSets, deployment, hook, job } from '../../services/manifest-fixtures.ts';
+import { control, waitForQuestion } from '../toy-runtime.ts';
+import { recordHistory } from './histories.ts';
+import { published, TestApplication } from '../../services/applications.ts';
+
+const options = rollOptionsSchema.parse({ soakSeconds: 1 });
+
+export async function recordServices(): Promise<void> {
+  const lab = await ServiceHarness.open(await HollowZone.make());
+  try {
+    const web = new HollowService(lab, 'web');
+    await web.deploy('1');
+    await rollBadRelease(web);
+    await rollCanary(web);
+    await rollManifests(lab);
+    await releaseApplication(lab);
+  } finally {
+    await lab.close();
+  }
+}
+
+async function rollBadRelease(web) {
+  const handle = await web.roll('late-crash', { options: { soakSeconds: 300 } });
+  await assert.rejects(handle.result());
+  console.log(await recordHistory('RollingServiceUpdate-bad-release', handle));
+}
+
+async function rollCanary(web) {
+  const canary = { traffic_percent: [5, 50] };
+  const handle = await web.roll('2', { options: { soakSeconds: 1 }, with: { strategy: { canary } } });
+  for (const _ of canary.traffic_percent) {
+    const { id } = await waitForQuestion({ handle });
+    await control({ handle }, 'decide', { question: id, choice: 'continue' });
+  }
+  await handle.result();
+  console.log(await recordHistory('RollingServiceUpdate-canary', handle));
+}
+
+async function rollManifests(lab) {
+  const shopIn = (colour) => readAsStatefulSets(application('shop', { colour }), { texts: lab.bundles });
+  const applied = await lab.apply(await shopIn('blue'), options, false, ['shop']);
+  await applied.result();
+  console.log(await recordHistory('ApplyServices-manifests', applied));
+  const rolled = await lab.change({ service: 'shop', spec: (await shopIn('green')).shop, options });
+  await rolled.result();
+  console.log(await recordHistory('RollingServiceUpdate-manifests', rolled));
+}
+
+async function releaseApplication(lab) {
+  const [app, more] = [new TestApplication(lab, 'store'), published('store')];
+  const spec = { strategy: { rollingUpdate: { maxSurge: '100%' } } };
+  const version = (tag) => [
+    ...application('store', { tag, spec }),
+    deployment('jobs'),
+    hook(job('migrate'), 'pre-upgrade'),
+  ];
+  await app.apply(version('1'), { more });
+  const applied = await app.start(version('2'), { more, options });
+  await applied.result();
+  console.log(await recordHistory('ApplyServices-application', applied));
+  const failed = await app.start(version('late-crash'), { more, options: { soakSeconds: 300 } });
+  await assert.rejects(failed.result());
+  console.log(await recordHistory('ApplyServices-bad-application', failed));
+  const { handle } = await app.change('jobs', { restart: true });
+  console.log(await recordHistory('RollingServiceUpdate-application', handle));
+}
