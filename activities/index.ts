@@ -13,7 +13,7 @@ import { environmentMutations } from './dns/environment-mutations.ts';
 import { instanceMutations } from './machine/instance-mutations.ts';
 import { encryptionMutations } from './zone/encryption-mutations.ts';
 import { sweepMutations } from './zone/sweep-mutations.ts';
-import { manifestMutations } from './zone/manifest-mutations.ts';
+import { manifestMutations } from './zone/zone-manifest-mutations.ts';
 import {
   planMutations,
   createCompatibilityChecks,
@@ -75,7 +75,7 @@ import { imageQueries } from './image/image-queries.ts';
 import type { storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { renderedResourceQueries } from './zone/rendered-resource-queries.ts';
 import { instanceQueries, machineQueries } from './machine/machine-queries.ts';
-import { manifestQueries } from './zone/manifest-queries.ts';
+import { manifestQueries } from './zone/zone-manifest-queries.ts';
 import { borrowedBackupMutations } from './objects/borrowed-backup-mutations.ts';
 import type { objectRestoreQueries } from './objects/restore-queries.ts';
 import { objectSourceQueries } from './objects/source-queries.ts';

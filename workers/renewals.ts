@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkerAwsClients } from '../activities/cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../activities/cloud/store/zone-manifests.ts';
 import { readObject } from '../activities/cloud/store/objects.ts';
 import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
 import { deliverMetricGateSecrets } from '../activities/pki/gate-secrets.ts';

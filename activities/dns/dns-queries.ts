@@ -14,7 +14,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { createDnsRecordLookups } from '../cloud/aws/dns-sources.ts';
 import { minOfLocalAndTemporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';

@@ -28,7 +28,7 @@ import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-man
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { s3BackupStore, type BackupName } from '../cloud/store/backups.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, putObject, readObject } from '../cloud/store/objects.ts';
 import { kmsEncryptedTextSchema } from '../cloud/store/sealing.ts';
 import { caObjectNames, encryptionContextOf, sealedKeySchema } from '../pki/authority-store.ts';

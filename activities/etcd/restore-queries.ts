@@ -12,7 +12,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isNotFound } from '../cloud/aws/errors.ts';
 import { describeBackup, s3BackupStore, type BackupName } from '../cloud/store/backups.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { latestBackup } from '../../domain/etcd/latest.ts';

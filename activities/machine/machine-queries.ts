@@ -30,7 +30,7 @@ import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-ste
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { readManifest } from '../cloud/store/manifests.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
 import { readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';

@@ -20,7 +20,7 @@ import {
 } from '../../domain/zone/automation/spot.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifest } from '../cloud/store/manifests.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';

@@ -7,7 +7,7 @@ import {
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { describeBackup } from '../cloud/store/backups.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
 import { asActivity } from '../runtime/failures.ts';

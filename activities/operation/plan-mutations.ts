@@ -27,7 +27,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
 import {
   requireBordersSupportOperation,

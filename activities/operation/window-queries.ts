@@ -3,7 +3,7 @@ import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
 import { assumptionsOfUpdate } from '../../domain/plans/zone/update-assumptions.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 

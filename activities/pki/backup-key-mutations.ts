@@ -15,7 +15,7 @@ import { machineCertificates } from '../../domain/resources/machine-certificates
 import { FORMAT_METADATA, parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { deleteS3ObjectVersion, putObject, readObject } from '../cloud/store/objects.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { asActivity } from '../runtime/failures.ts';

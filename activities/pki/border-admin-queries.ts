@@ -6,7 +6,7 @@ import { machineCertificates } from '../../domain/resources/machine-certificates
 import { parseStoredDocument } from '../../domain/store/formats.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { readObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { loadCaKeyPair } from './authority-store.ts';

@@ -16,7 +16,7 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { cloudErrorCode } from '../cloud/aws/errors.ts';
 import { missingComponentsField } from '../cloud/aws/tags.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { parseObjectJson, readObject, writeIfUnchanged } from '../cloud/store/objects.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';

@@ -6,7 +6,7 @@ import { parseStoredDocument } from '../../domain/store/formats.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { loadCaKeyPair } from './authority-store.ts';
 import { parseCertificate } from './certificate.ts';

@@ -23,7 +23,7 @@ import { certificateAuthorityStepId } from '../../domain/zone/steps/access-steps
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { etagWriteCondition, putObject, readObject } from '../cloud/store/objects.ts';
 import { encryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { asActivity } from '../runtime/failures.ts';

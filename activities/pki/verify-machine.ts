@@ -18,7 +18,7 @@ import { planExistingMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { requireOutput } from '../../domain/plan.ts';
 

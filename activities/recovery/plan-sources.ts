@@ -7,7 +7,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
-import { readManifest } from '../cloud/store/manifests.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 
 const signalOf = (): AbortSignal => Context.current().cancellationSignal;

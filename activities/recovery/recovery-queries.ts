@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifest } from '../cloud/store/manifests.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
 import {
   findRecoveryDocument,

@@ -9,7 +9,7 @@ import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-sec
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertFencingTokenIsCurrent, createFencingTokenReader } from '../cloud/fences.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { deletePrefixes, putObject, putS3DocumentIfAbsent } from '../cloud/store/objects.ts';
 import { indexOperationRecord } from '../cloud/store/operation-index.ts';
 import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';

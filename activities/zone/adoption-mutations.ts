@@ -14,7 +14,7 @@ import {
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';

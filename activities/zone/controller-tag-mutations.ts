@@ -4,7 +4,7 @@ import { chunksOf } from '../../domain/pagination.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { controllerTags, hasControllerRoles } from '../../domain/zone/steps/tagged-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { findLeftovers } from './sweep-queries.ts';

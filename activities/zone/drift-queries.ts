@@ -6,7 +6,7 @@ import { PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../
 import type { ResourceDrift } from '../../domain/plans/zone/drift.ts';
 import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { createHandlerContext } from '../runtime/handler-context.ts';
 import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';

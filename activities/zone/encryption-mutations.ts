@@ -11,7 +11,7 @@ import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { caObjectNames } from '../pki/authority-store.ts';
 import { asActivity } from '../runtime/failures.ts';

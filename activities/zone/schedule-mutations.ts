@@ -28,7 +28,7 @@ import {
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
-import { readManifestOrThrow } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';

@@ -5,7 +5,7 @@ import { assertZoneWipeable, planWipe, type ZoneWithoutManifest } from '../../do
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
 import type { LeftoverResource, SweepScope } from '../cloud/aws/found.ts';
-import { readManifest } from '../cloud/store/manifests.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
 import type { ResourceHandler, ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';

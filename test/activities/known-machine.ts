@@ -1,6 +1,6 @@
 /** Fixtures for machines that exist in EC2 and in their zone's manifest, but have no certificates yet. */
 import { CreateSecurityGroupCommand, CreateSubnetCommand, CreateVpcCommand } from '@aws-sdk/client-ec2';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { instanceHandler } from '../../activities/machine/instance-handlers.ts';
 import { instanceProfileHandler, roleHandler } from '../../activities/iam/role-handlers.ts';

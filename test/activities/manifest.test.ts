@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone, withWorkers } from '../workflows/decisions/zones.ts';

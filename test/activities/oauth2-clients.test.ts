@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { secretsForMachine } from '../../activities/pki/placed-services.ts';
 import {

@@ -12,7 +12,7 @@ import {
   sortedRecordValues,
 } from '../../activities/cloud/aws/record-sets.ts';
 import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
-import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
 import { environmentDnsQueries } from '../../activities/dns/dns-queries.ts';
 import { environmentDnsRecordsHandler } from '../../activities/dns/record-handlers.ts';
 import type { Dns } from '../../domain/network/dns.ts';

@@ -20,7 +20,7 @@ import {
   type KubernetesAccess,
 } from '../../activities/cloud/kubernetes/client.ts';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import {
   deletePrefixes,
   listObjectVersions,

@@ -11,7 +11,7 @@ import { storedResourceMutations } from '../../activities/zone/initial-resource-
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { putObject, readObject } from '../../activities/cloud/store/objects.ts';
 import { collectRecoverySet } from '../../activities/etcd/recovery-set-mutations.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';

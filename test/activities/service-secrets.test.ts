@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { DecryptCommand } from '@aws-sdk/client-kms';
 import { GetObjectCommand, ListObjectVersionsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { createAwsClients, type WorkerAwsClients } from '../../activities/cloud/aws/clients.ts';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';

@@ -17,7 +17,7 @@ import { accessMutations } from '../../activities/pki/access-mutations.ts';
 import { machineStoreKeys } from '../../activities/pki/machine-document.ts';
 import { rotationMutations } from '../../activities/pki/rotation-mutations.ts';
 import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
-import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
 import { createSigningRequest, generateKey, publicKeyPemOf } from '../../agents/host/key-pairs.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import { uploadResourceSecrets, uploadSealed } from '../../planning/secrets/resource-secrets.ts';

@@ -15,11 +15,11 @@ import {
   environmentMutations,
   type EnvironmentDnsStateUpdate,
 } from '../../activities/dns/environment-mutations.ts';
-import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { writeLockRecord } from '../../activities/cloud/store/locks.ts';
-import { readManifestOrThrow } from '../../activities/cloud/store/manifests.ts';
+import { readManifestOrThrow } from '../../activities/cloud/store/zone-manifests.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';

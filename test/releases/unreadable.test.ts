@@ -6,7 +6,7 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
 import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
 import { readRecordedOutcome } from '../../activities/operation/clean-up-mutations.ts';
-import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readSchedules } from '../../activities/cloud/store/schedules.ts';

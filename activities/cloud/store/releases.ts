@@ -12,7 +12,7 @@ import {
 } from '../../../domain/zone/state/releases.ts';
 import { describeImageTags } from '../../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../aws/clients.ts';
-import { readManifest } from './manifests.ts';
+import { readManifest } from './zone-manifests.ts';
 import { readObject } from './objects.ts';
 
 /** Returns the zonewright release of each machine of a zone, or only of the machines with the given role. */

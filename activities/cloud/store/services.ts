@@ -11,7 +11,7 @@ import { sha256Hex } from '../../../domain/hash.ts';
 import { zoneStateOf, type ZoneState } from '../../../domain/services/state/zone-state.ts';
 import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { manifestKey } from '../../../domain/zone/state/zone-manifest.ts';
-import { readManifestOrThrow } from './manifests.ts';
+import { readManifestOrThrow } from './zone-manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
 import { withCommittedVersions } from '../../../domain/services/state/committed.ts';
 import {

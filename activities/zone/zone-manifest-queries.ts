@@ -14,7 +14,7 @@ import {
   assertZoneIsNew,
 } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow, readManifest } from '../cloud/store/zone-manifests.ts';
 import { assertObjectWritable, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { workerNodeInstanceIds } from '../../domain/zone/layout/pools.ts';

@@ -32,7 +32,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords, whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
-import { readManifestOrThrow, readManifest } from '../cloud/store/manifests.ts';
+import { readManifestOrThrow, readManifest } from '../cloud/store/zone-manifests.ts';
 import { etagWriteCondition, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { createDnsRecordLookups } from '../cloud/aws/dns-sources.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
