@@ -22,7 +22,11 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { parseStoredDocument, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
-import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import {
+  machineNames,
+  type ManifestEntry,
+  type ZoneManifest,
+} from '../../domain/zone/state/zone-manifest.ts';
 
 /** A certificate's validity, or the reason why it could not be read. */
 type Finding = CertificateValidity | string;

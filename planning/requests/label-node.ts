@@ -2,12 +2,7 @@ import { withAws } from '../../connections/aws.ts';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import {
-  labelsText,
-  planLabels,
-  labelChangesSchema,
-  type LabelPlan,
-} from '../../domain/plans/node/label.ts';
+import { labelsText, planLabels, labelChangesSchema, type LabelPlan } from '../../domain/plans/node/label.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';

@@ -12,11 +12,7 @@ import { scheduleKey } from '../../domain/schedules.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import {
-  planMigration,
-  type MigratePlan,
-  type MigrateRequest,
-} from '../../domain/plans/zone/migrate.ts';
+import { planMigration, type MigratePlan, type MigrateRequest } from '../../domain/plans/zone/migrate.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';

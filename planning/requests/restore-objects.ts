@@ -8,7 +8,11 @@ import { contentsOf, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { objectPlanLines, skippedCount, type ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.ts';
+import {
+  objectPlanLines,
+  skippedCount,
+  type ObjectRestorePlan,
+} from '../../domain/plans/etcd/restore-objects.ts';
 import {
   ACTIVE_AT_ONCE_NOTE,
   objectListText,

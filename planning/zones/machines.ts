@@ -8,7 +8,11 @@ import { isExternalHostId, EXTERNAL_HOST_PLACEHOLDERS } from '../../domain/hosts
 import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import {
+  machineNames,
+  resourceRefsByStep,
+  type ZoneManifest,
+} from '../../domain/zone/state/zone-manifest.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { describeInstances } from '../../connections/ec2-readers.ts';
 

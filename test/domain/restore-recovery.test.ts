@@ -3,10 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
-import {
-  assertDirectorLost,
-  assertKubernetesCompatible,
-} from '../../domain/plans/etcd/restore-checks.ts';
+import { assertDirectorLost, assertKubernetesCompatible } from '../../domain/plans/etcd/restore-checks.ts';
 import { planRestore, type RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import {

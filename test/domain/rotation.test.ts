@@ -7,7 +7,11 @@ import { orderOf, type Rotation } from '../../domain/pki/rotation.ts';
 import { ROTATION_TARGETS } from '../../domain/pki/rotation-names.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { planRotation, type RotationRequest, type RotationSurroundings } from '../../domain/plans/pki/rotate-keys.ts';
+import {
+  planRotation,
+  type RotationRequest,
+  type RotationSurroundings,
+} from '../../domain/plans/pki/rotate-keys.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from './zone-fixtures.ts';
 

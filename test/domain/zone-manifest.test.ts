@@ -3,11 +3,7 @@ import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
-import {
-  nextResourcesToDelete,
-  planDestroy,
-  SLOW_TO_DELETE_KINDS,
-} from '../../domain/plans/zone/destroy.ts';
+import { nextResourcesToDelete, planDestroy, SLOW_TO_DELETE_KINDS } from '../../domain/plans/zone/destroy.ts';
 import {
   zoneOverview,
   machineNames,

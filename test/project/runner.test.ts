@@ -169,7 +169,11 @@ test('npm test and the gate together run every file once, and every file listed 
 test('npm test runs the demo, replay, and the decisions of all six workflows', () => {
   const decisions =
     'bake-ami create-zone rolling-service-update etcd-backup-restore node-join node-remove'.split(' ');
-  const names = ['system/demo', 'workflows/replay/replay', ...decisions.map((name) => `workflows/decisions/${name}`)];
+  const names = [
+    'system/demo',
+    'workflows/replay/replay',
+    ...decisions.map((name) => `workflows/decisions/${name}`),
+  ];
   const paths = pathsOf('test');
   assert.deepEqual(
     names.filter((name) => !paths.includes(`test/${name}.test.ts`)),

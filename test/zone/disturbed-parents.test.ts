@@ -10,11 +10,7 @@ import type { Explanation } from '../../domain/explain.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
 import { MAY_STAY } from '../faults/harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from '../faults/harness/laboratory.ts';
-import {
-  childOperationsOf,
-  killUntilEnd,
-  PARENT_OPERATIONS,
-} from '../faults/harness/parent-operations.ts';
+import { childOperationsOf, killUntilEnd, PARENT_OPERATIONS } from '../faults/harness/parent-operations.ts';
 import { Workers } from '../faults/harness/workers.ts';
 import { seed } from '../sampling.ts';
 import { awsProxy, good, json, until } from '../system/cli.ts';

@@ -5,11 +5,7 @@ import type { StartInput } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
 import { machineStepIdPrefix } from '../../domain/zone/layout/machine-names.ts';
-import {
-  directorsToStop,
-  stopInstanceStepId,
-  type RestorePlan,
-} from '../../domain/plans/etcd/restore.ts';
+import { directorsToStop, stopInstanceStepId, type RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { formerEtcdVolumeStep, type ObservedMachine } from '../../domain/zone/state/control-plane.ts';
 import {
   manifestKey,

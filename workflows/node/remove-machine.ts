@@ -8,11 +8,7 @@ import type { Kind, RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
-import {
-  drainSteps,
-  IRREVERSIBLE_REMOVAL_REASON,
-  type RemovePlan,
-} from '../../domain/plans/node/remove.ts';
+import { drainSteps, IRREVERSIBLE_REMOVAL_REASON, type RemovePlan } from '../../domain/plans/node/remove.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';

@@ -17,11 +17,7 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import { dependenciesOf, requireOutput, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/zone-manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
-import type {
-  DnsDelegationCheck,
-  FinalZoneHealthCheck,
-  ZonePlan,
-} from '../../domain/plans/zone/create.ts';
+import type { DnsDelegationCheck, FinalZoneHealthCheck, ZonePlan } from '../../domain/plans/zone/create.ts';
 import {
   MAX_INITIAL_WORKER_NODES,
   needsWorkerNodeBatches,

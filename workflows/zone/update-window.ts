@@ -1,10 +1,7 @@
 /** Makes an update wait for its maintenance window, and decides afterwards whether its plan still holds. */
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
-import {
-  cannotContinueUpdate,
-  REPLANNED_ASSUMPTIONS,
-} from '../../domain/plans/zone/update-assumptions.ts';
+import { cannotContinueUpdate, REPLANNED_ASSUMPTIONS } from '../../domain/plans/zone/update-assumptions.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { failureType } from '../runtime/failure-types.ts';

@@ -157,8 +157,7 @@ const HISTORY_EXPIRED = 'read from the zone store: Temporal no longer has this o
 const NO_WORKER = 'read from the zone store: no Temporal worker is responding';
 
 async function showRecord(output: Output, record: OperationRecord): Promise<ExitCode> {
-  const { operationStatusFromRecord, operationSummaryFromRecord } =
-    await import('../../runs/records.ts');
+  const { operationStatusFromRecord, operationSummaryFromRecord } = await import('../../runs/records.ts');
   const { answeredQuestionLines, formatStartedBy } = await import('../../terminal/explanation.ts');
   const operation = operationSummaryFromRecord(record);
   const explanation = operationStatusFromRecord(record);

@@ -10,7 +10,12 @@ import { printable } from '../../text/printable.ts';
 import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
 import { canaryStepsOf } from './canary.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
-import { startsNewPods, type DeploymentChange, type HookPhase, type LivePlan } from '../../applications/release.ts';
+import {
+  startsNewPods,
+  type DeploymentChange,
+  type HookPhase,
+  type LivePlan,
+} from '../../applications/release.ts';
 
 export const objectLabel = ({ kind, name, namespace = SERVICES_NAMESPACE }: ObjectRef): string =>
   printable(`${kind} ${namespace === SERVICES_NAMESPACE ? '' : `${namespace}/`}${name}`);

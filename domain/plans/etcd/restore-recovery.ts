@@ -11,7 +11,11 @@ import {
   selectorForMachineResources,
 } from '../../zone/layout/machine-names.ts';
 import { isDataLost, type ControlPlaneState, type ObservedMachine } from '../../zone/state/control-plane.ts';
-import { selectManifestEntries, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
+import {
+  selectManifestEntries,
+  type ManifestEntry,
+  type ZoneManifest,
+} from '../../zone/state/zone-manifest.ts';
 import { certificatesStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planJoin, type JoinPlan } from '../node/join.ts';
 import { hasResourcesToTakeOver, planSameAddressReplacement } from '../node/replace-in-slot.ts';

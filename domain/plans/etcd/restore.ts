@@ -10,7 +10,12 @@ import { assertRestoreHasNoGenesisHost } from '../zone/genesis.ts';
 import { iamRoleStep } from '../../zone/steps/access-steps.ts';
 import { zoneLayoutWithMachines, planMachineInSlot, type MachinePlan } from '../../zone/layout/layout.ts';
 import { machineStepIdPrefix, parseMachineName } from '../../zone/layout/machine-names.ts';
-import { certificatesStep, instanceStep, machineSteps, type RenderUserData } from '../../zone/steps/machine-steps.ts';
+import {
+  certificatesStep,
+  instanceStep,
+  machineSteps,
+  type RenderUserData,
+} from '../../zone/steps/machine-steps.ts';
 import {
   zoneOverview,
   assertZoneActive,

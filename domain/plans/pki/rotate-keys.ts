@@ -18,7 +18,11 @@ import {
   resourceRefsByStep,
   type ZoneManifest,
 } from '../../zone/state/zone-manifest.ts';
-import { zonewrightVersionOfImage, type MachineZonewrightVersion, type Tags } from '../../zone/state/releases.ts';
+import {
+  zonewrightVersionOfImage,
+  type MachineZonewrightVersion,
+  type Tags,
+} from '../../zone/state/releases.ts';
 import { certificateAuthorityStepId } from '../../zone/steps/access-steps.ts';
 import { certificatesStep } from '../../zone/steps/machine-steps.ts';
 

@@ -5,7 +5,12 @@ import type { LockHolder, LockState } from '../../lock/leases.ts';
 import { kinds, resources, type Kind } from '../../resources/index.ts';
 import { pickCadence, type Cadence, type StoredSchedule } from '../../schedules.ts';
 import { instanceStep } from '../../zone/steps/machine-steps.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest, type ZoneState } from '../../zone/state/zone-manifest.ts';
+import {
+  machineNames,
+  resourceRefsByStep,
+  type ZoneManifest,
+  type ZoneState,
+} from '../../zone/state/zone-manifest.ts';
 import type { StoredZoneWatchInput } from '../../zone/automation/watch.ts';
 
 /** The resource kinds that AWS can list by tag and that have the same ids there as in the zone manifest. */

@@ -2,7 +2,11 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { resources, type Kind } from '../../resources/index.ts';
 import { iamRoleStep } from '../../zone/steps/access-steps.ts';
 import { httpsCertificatesFolder } from '../../zone/spec/https.ts';
-import { isDeletedImplicitly, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
+import {
+  isDeletedImplicitly,
+  type ManifestEntry,
+  type ZoneManifest,
+} from '../../zone/state/zone-manifest.ts';
 
 export interface DestroyStep extends ManifestEntry {
   /** Progress text, e.g. "deleting VPC vpc-0a1b2c". */

@@ -152,10 +152,14 @@ mkdirSync(env.TMPDIR);
 mkdirSync(env.KUBECACHEDIR);
 const open = (...args) => zonewright(['etcd', 'open', ...args], { env });
 const start = (...args) =>
-  spawn(process.execPath, [join(import.meta.dirname, '../../../clients/cli/main.ts'), 'etcd', 'open', ...args], {
-    env: { ...process.env, ...env },
-    detached: true,
-  });
+  spawn(
+    process.execPath,
+    [join(import.meta.dirname, '../../../clients/cli/main.ts'), 'etcd', 'open', ...args],
+    {
+      env: { ...process.env, ...env },
+      detached: true,
+    },
+  );
 
 afterEach(() => {
   assert.deepEqual([...readdirSync(env.TMPDIR), ...readdirSync(env.KUBECACHEDIR)], []);

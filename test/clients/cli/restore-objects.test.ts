@@ -24,7 +24,11 @@ import { zoneStoreKeysOfMachine } from '../../../domain/machine-config.ts';
 import { borrowedBackupsPrefix } from '../../../domain/objects/source.ts';
 import { zoneQueue } from '../../../domain/queues.ts';
 import { ZONEWRIGHT_VERSION } from '../../../domain/release.ts';
-import { manifestKey, type ManifestEntry, type ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
+import {
+  manifestKey,
+  type ManifestEntry,
+  type ZoneManifest,
+} from '../../../domain/zone/state/zone-manifest.ts';
 import { iamRoleStep } from '../../../domain/zone/steps/access-steps.ts';
 import { adminArn } from '../../../sandbox/aws/iam/identity.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../../sandbox/worker-roles.ts';

@@ -138,7 +138,12 @@ test('a strategy that allows no roll is refused, in a service that is named like
 });
 
 test('it reads a pipe, and loads no AWS or Temporal client', () => {
-  const args = ['--import', join(ROOT, 'test/clients/cli/loaded.ts'), join(ROOT, 'clients/cli/main.ts'), 'validate'];
+  const args = [
+    '--import',
+    join(ROOT, 'test/clients/cli/loaded.ts'),
+    join(ROOT, 'clients/cli/main.ts'),
+    'validate',
+  ];
   const script = 'cat "$0" | "$@" /dev/stdin';
   const words = ['-c', script, file('h.yaml', ZONE), process.execPath, ...args];
   const { stdout, status } = spawnSync('sh', words, { encoding: 'utf8' });

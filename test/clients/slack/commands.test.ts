@@ -17,7 +17,12 @@ import {
 } from '../../../clients/slack/commands.ts';
 import type { BotFolders } from '../../../clients/slack/files.ts';
 import { splitSlashCommand } from '../../../clients/slack/parse-command.ts';
-import { hasPermission, policySchema, readSlackPolicy, type Permission } from '../../../clients/slack/policy.ts';
+import {
+  hasPermission,
+  policySchema,
+  readSlackPolicy,
+  type Permission,
+} from '../../../clients/slack/policy.ts';
 import { commandHelpMessage, helpMessage, planMessage } from '../../../clients/slack/replies.ts';
 import { unescapeSlackText } from '../../../clients/slack/text.ts';
 import { operations } from '../../../domain/operations.ts';

@@ -20,7 +20,9 @@ import { ADMIN, REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import { until } from '../../waiting.ts';
 
 const BUCKET = 'slack-zone-store';
-const EXAMPLE = parse(readFileSync(join(import.meta.dirname, '../../../examples/zone.yaml'), 'utf8')) as object;
+const EXAMPLE = parse(
+  readFileSync(join(import.meta.dirname, '../../../examples/zone.yaml'), 'utf8'),
+) as object;
 
 export class SlackEnvironment {
   /** The bot's files folder. */

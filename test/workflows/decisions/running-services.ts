@@ -1,7 +1,11 @@
 import { parse } from '../../../domain/input/parse.ts';
 import { zoneStateOf } from '../../../domain/services/state/zone-state.ts';
 import { planRoll, rollOptionsSchema } from '../../../domain/plans/service/roll.ts';
-import { servicesSchema, serializeServicesSpec, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
+import {
+  servicesSchema,
+  serializeServicesSpec,
+  type ServicesSpec,
+} from '../../../domain/services/spec/spec.ts';
 import { stepsForNewServiceGeneration } from '../../../workflows/service/steps.ts';
 import type { HandlerArguments, World } from './world.ts';
 
